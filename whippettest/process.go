@@ -63,7 +63,7 @@ func (n *Node) start(call string) {
 func (n *Node) newMachine(p *process) (m machine.Machine, err error) {
 	m = machine.Machine{
 		FS: p.Mount(n.disk, nil), Dial: p.Dial, BootID: "whippettest", Peers: n.c.network.Listen(joinHostPort(n.host, peerPort)),
-		Attach: func(c machine.Controls) { p.controls = c },
+		Attach: func(c machine.Controls) { p.controls = c }, JournalBytes: 1 << 20,
 	}
 	if m.Clients, err = n.c.listen(n.iggy); err == nil {
 		m.Kafka, err = n.c.listen(n.kafka)

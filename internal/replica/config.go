@@ -40,7 +40,7 @@ type Config struct {
 	Bulk      Bulk         // nil = the Transport, if it is one; else replicas cannot be filled by copying
 	Keys      *record.Keys // for checking the encrypted batches that other nodes send; nil = none
 
-	// DiskWaits counts the rounds of the log writers and the votes writer. nil = nobody asks.
+	// DiskWaits counts the operations of the log writers, and the rounds of the votes writer. nil = nobody asks.
 	DiskWaits *vfs.OpCounter
 
 	// Memory has the accounts from which the bounds in bytes come that are not given below. nil = those of a node of its own.
@@ -81,10 +81,8 @@ type Config struct {
 	// VotesBytes is the size from which the log of votes is rewritten, provided that at least half of it is dead. 0 = 1 MiB.
 	VotesBytes int64
 
-	// JournalAllowed reports whether the journal may be created, through which small writes to several persisted partitions share a
-	// flush. Once true it must stay so. nil = never; a journal that an earlier process has left is replayed in any case.
-	JournalAllowed func() bool
-	// JournalBytes is the size of the journal. 0 = 64 MiB.
+	// JournalBytes is the size of the journal, through which small writes to several groups share a flush. 0 = none; a journal that an
+	// earlier process has left is replayed in any case.
 	JournalBytes int64
 
 	// TransferDeadline is how long an offer keeps the log from being deleted; a copy that is not done then goes on with a
@@ -135,7 +133,6 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.MaxBatchBytes, maxEntryBytes)
 	setDefault(&c.MaxUncommittedBytes, c.MaxGroupBytes+int64(max(c.MaxBatchBytes, maxEntryBytes)))
 	setDefault(&c.CheckpointBytes, 64<<20)
-	setDefault(&c.JournalBytes, 64<<20)
 	setDefault(&c.TransferDeadline, 10*time.Minute)
 	if c.Bulk == nil {
 		c.Bulk, _ = c.Transport.(Bulk)
@@ -170,9 +167,8 @@ type GroupConfig struct {
 	ControlBytes   int64    // the same for control records; 0 = the log's default
 	FirstOffset    uint64   // of the messages, in a group that is new here; it never changes
 	FirstTerm      uint64   // in which a replica without a vote begins; if it rises, call Group.RaiseTerm
-	Persisted      bool     // every append is flushed before it is acknowledged
+	Persisted      bool     // every append is flushed before it is acknowledged; if it changes, call Group.SetPersisted
 	PersistControl bool     // appends that carry control entries of the Machine (consumer offsets) are
-	PersistSome    bool     // the Machine writes record.KindCoordinatorFlushed, so a start flushes what the last process may not have
 	Preferred      bool     // this node is the preferred leader
 	LargeEntries   bool     // Config.MaxBatchBytes does not apply, as in the metadata group
 	StateOnly      bool     // the log has no messages, so a checkpoint replaces it, as in the metadata group

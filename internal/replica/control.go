@@ -67,6 +67,7 @@ func (g *Group) join(damage foundDamage) {
 	g.flushedAt = g.shard.lastTick
 	g.recovery.Reopen(g.host.dir.Suspects.Of(g.cfg.ID))
 	g.dismissSuspicion()
+	g.switchDurability()
 	g.configured()
 	if g.handleDamage(damage) {
 		return

@@ -211,11 +211,14 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	torn := h.dir.Suspects.Torn(cfg.ID)
 	o.SameBoot = o.SameBoot && !torn
 	o.Unflushed = h.dir.Identity().Unflushed || !o.SameBoot || h.interrupted.has(cfg.ID)
-	// These logs are not suspect (recovery.Machine.Dismiss), so nothing else would notice the loss of acknowledged entries. The only copy
+	// These logs are not suspect after a power failure, so nothing else would notice the loss of acknowledged entries. The only copy
 	// of the metadata or a coordinator is exempt, because it could not start after a torn write that was taken for corruption.
-	o.CheckTornEnd = (cfg.Persisted || torn) && (len(l.members.OtherVoters()) > 0 || !cfg.stateOnly())
-	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl || cfg.PersistSome || h.flushesAll.Load()
-	if cfg.Persisted && cfg.ID != MetadataGroup { // which is alone in its shard's rounds
+	o.CheckTornEnd = (!h.dir.Suspects.Caching(cfg.ID) || torn) && (len(l.members.OtherVoters()) > 0 || !cfg.stateOnly())
+	o.SyncOnOpen = true
+	o.Flushed = h.takeInherited(cfg)
+	o.Root = filepath.Clean(h.cfg.Dir)
+	o.Waits = h.cfg.DiskWaits
+	if cfg.ID != MetadataGroup { // which is alone in its shard's rounds
 		o.Journal, o.OnJournalFlushError = h.journal.Journal, f.onFlushError
 	}
 	log, found, err := dir.Open(o, l.index)
@@ -280,7 +283,8 @@ func (f *groupFiles) recordLostEnd(dir segment.Dir, l *loaded, skipped bool) err
 // the pages that it could not write at any time. Any goroutine.
 func (f *groupFiles) recordFailedFlush(err error) {
 	if segment.MayHaveLostWrites(err) {
-		f.host.addSuspicion(f.cfg.ID, nodedir.TailLost)
+		f.host.dir.Suspects.LoseUnflushed(f.cfg.ID)
+		f.host.suspicions.put(suspicionNote{})
 	}
 }
 

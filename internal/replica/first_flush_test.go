@@ -6,12 +6,11 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // New logs get their first entries one after the other, a few per tick.
 func TestFirstFlushesShareTheVolume(t *testing.T) {
-	const logs = 8 * segment.ManyLogs
+	const logs = 8 * vfs.ManyFlushes
 	flushes, now := 0, clock.NewManual(1)
 	cfg := testConfig(vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
 		if op.Kind == vfs.OpSyncDir && op.Name == "/data" {
@@ -34,7 +33,7 @@ func TestFirstFlushesShareTheVolume(t *testing.T) {
 		submit(t, g, 1)
 		pass(stageTick / 16)
 	}
-	if flushes == 0 || flushes > 2*segment.ManyLogs {
+	if flushes == 0 || flushes > 2*vfs.ManyFlushes {
 		t.Errorf("a common ancestor of %d logs was flushed %d times", logs, flushes)
 	}
 }

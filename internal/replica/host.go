@@ -70,6 +70,7 @@ type Host struct {
 	closed bool
 
 	inquiries map[GroupID]chan<- side.Message // under mu; see findCopies
+	inherited map[GroupID]bool                // under mu; see takeInherited
 
 	others
 
@@ -121,6 +122,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	if v, err := c.FS.OpenVolume(c.Dir); err == nil { // else files are flushed one by one
 		h.handles.UseVolume(v)
 	}
+	h.inheritLogs()
 	h.cfg.Memory[memory.Indexes].Counted(h.handles.IndexBytes)
 	h.gate = newGate(c)
 	h.journal = newHostJournal(h)
@@ -216,6 +218,7 @@ func (h *Host) recover(cfg GroupConfig) (g *Group, damage foundDamage, err error
 	g = &Group{host: h, shard: h.shardOf(cfg.ID), cfg: cfg, machine: cfg.Machine}
 	g.files = groupFiles{host: h, cfg: &g.cfg, cache: g.shard.cache, assignment: &g.mover.assignment}
 	g.files.onFlushError = func(err error) { fenceIfFlushFailed(g, err) }
+	g.initDurability()
 	g.mover.g = g
 	g.mover.assignment.Store(cfg.Assignment.Clone())
 	if h.dir.Suspects.Exempt(cfg.ID, cfg.Epoch) {

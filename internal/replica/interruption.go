@@ -9,7 +9,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
@@ -106,7 +105,8 @@ func (f *groupFiles) closeFenced(log *segment.Log, cause error) {
 func (f *groupFiles) repairFailedFlush() error {
 	tails := f.host.interrupted.tails(f.cfg.ID)
 	if len(tails) > 0 { // the suspicion must be durable before anything is cut off, after which nothing else shows the loss
-		err := f.recordLoss(nodedir.TailLost)
+		f.host.dir.Suspects.LoseUnflushed(f.cfg.ID)
+		err := f.host.dir.Suspects.Save()
 		if err != nil {
 			return err
 		}

@@ -207,7 +207,7 @@ func TestFailedFlushLeavesUnreadablePages(t *testing.T) {
 // The first attempt empties the journal, and fails.
 func TestReadErrorCutsNothingThatTheJournalHasRestored(t *testing.T) {
 	disk := &brokenDisk{Mem: vfs.NewMem(1), kinds: []vfs.OpKind{vfs.OpSync}}
-	h := openJournalHost(t, disk.mount(), testBoot, true)
+	h := openJournalHost(t, disk.mount(), testBoot)
 	h.startGroups()
 	h.write(22)
 	g := h.groups[0]
@@ -238,7 +238,7 @@ func TestReadErrorCutsNothingThatTheJournalHasRestored(t *testing.T) {
 
 func TestRestartRestoresFromTheJournal(t *testing.T) {
 	disk := &brokenDisk{Mem: vfs.NewMem(1), kinds: []vfs.OpKind{vfs.OpSync}}
-	h := openJournalHost(t, disk.mount(), testBoot, true)
+	h := openJournalHost(t, disk.mount(), testBoot)
 	h.startGroups()
 	h.write(22)
 	g := h.groups[0]
@@ -258,7 +258,7 @@ func TestRestartRestoresFromTheJournal(t *testing.T) {
 	if !stats.Active || stats.Failed {
 		t.Errorf("the journal has not resumed: %+v", stats)
 	}
-	h = openJournalHost(t, disk.CrashClone(1), "the next", true)
+	h = openJournalHost(t, disk.CrashClone(1), "the next")
 	h.startGroups()
 	for i, m := range h.machines {
 		got := m.list()
@@ -270,7 +270,7 @@ func TestRestartRestoresFromTheJournal(t *testing.T) {
 
 func TestRestartWithACorruptJournalIsSuspect(t *testing.T) {
 	disk := &brokenDisk{Mem: vfs.NewMem(1), kinds: []vfs.OpKind{vfs.OpSync}}
-	h := openJournalHost(t, disk.mount(), testBoot, true)
+	h := openJournalHost(t, disk.mount(), testBoot)
 	h.startGroups()
 	h.write(22)
 	g := h.groups[0]

@@ -16,27 +16,29 @@ type hostJournal struct {
 
 func newHostJournal(h *Host) hostJournal {
 	c := &h.cfg
-	if c.JournalAllowed == nil {
+	if c.JournalBytes == 0 {
 		return hostJournal{}
 	}
 	due := newBacklog[struct{}]()
-	return hostJournal{due: due, Journal: journal.New(journal.Config{
+	j := journal.New(journal.Config{
 		FS: c.FS, Dir: c.Dir, Bytes: c.JournalBytes, Run: h.run, Parallel: h.parallel(flushParallel), Logger: c.Logger,
 		// The journal takes at most a quarter of the free space.
-		Allowed:       func() bool { return c.JournalAllowed() && h.dir.Space.HasHeadroom(4*c.JournalBytes) },
+		Allowed:       func() bool { return h.dir.Space.HasHeadroom(4 * c.JournalBytes) },
 		Mark:          h.dir.MarkJournaled,
 		Wake:          func() { due.put(struct{}{}) },
 		ExpectFlushes: h.handles.ExpectFlushes,
-	})}
+	})
+	j.Maintain() // it serves from the first write
+	return hostJournal{Journal: j, due: due}
 }
 
 func (j hostJournal) maintain([]struct{}) { j.Maintain() }
 
-// restoreFromJournal is replayJournal for a log that this process has closed after a failed flush. A persisted replica counts as complete
-// whatever has become of the page cache, but some entries that it has acknowledged may be durable only in the journal.
+// restoreFromJournal is replayJournal for a log that this process has closed after a failed flush. A replica without the caching mark
+// counts as complete whatever has become of the page cache, but some acknowledged entries may be durable only in the journal.
 func (f *groupFiles) restoreFromJournal() error {
 	j := f.host.journal
-	if j.Journal == nil || !f.cfg.Persisted {
+	if j.Journal == nil {
 		return nil
 	}
 	return j.Restore(f.cfg.Dir, func(corrupt *journal.CorruptError) error {
@@ -58,7 +60,7 @@ func replayJournal(c *Config, dir *nodedir.Dir, parallel int) error {
 		return err
 	}
 	if found.Corrupt != nil {
-		c.Logger.Error("the journal is corrupt: the newest writes to persisted topics may be lost on this node, "+
+		c.Logger.Error("the journal is corrupt: the newest writes may be lost on this node, "+
 			"and its replicas cannot vote until they have resynchronized", "error", found.Corrupt)
 		for _, id := range dir.Groups() {
 			if id != MetadataGroup {
@@ -79,7 +81,7 @@ func replayJournal(c *Config, dir *nodedir.Dir, parallel int) error {
 		err = replay()
 	}
 	if err != nil {
-		return fmt.Errorf("recover persisted topics: %w", err)
+		return fmt.Errorf("recover the newest writes: %w", err)
 	}
 	c.Logger.Info("journal replayed", "records", len(found.Records))
 	return journal.Remove(c.FS, c.Dir)

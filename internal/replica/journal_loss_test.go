@@ -15,7 +15,7 @@ import (
 // cost the other partitions nothing, and sole replicas must accept writes again.
 func TestFailedReplayRestoresOtherLogs(t *testing.T) {
 	fs := vfs.NewMem(1)
-	h := openJournalHost(t, fs, testBoot, true)
+	h := openJournalHost(t, fs, testBoot)
 	h.startGroups()
 	h.write(8)
 	crashed, failing := fs.CrashClone(1), h.groups[0].cfg.Dir+"/"
@@ -33,7 +33,7 @@ func TestFailedReplayRestoresOtherLogs(t *testing.T) {
 	if err := crashed.Remove(testJournal); err != nil {
 		t.Fatal(err)
 	}
-	h = openJournalHost(t, crashed, "boot-3", true)
+	h = openJournalHost(t, crashed, "boot-3")
 	h.startGroups()
 	for range 20 {
 		h.clock.Advance(100 * time.Millisecond)

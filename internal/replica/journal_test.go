@@ -27,11 +27,11 @@ type journalHost struct {
 	machines []*listMachine
 }
 
-func openJournalHost(t *testing.T, fs vfs.FS, boot string, allowed bool) *journalHost {
+func openJournalHost(t *testing.T, fs vfs.FS, boot string) *journalHost {
 	h := &journalHost{t: t, clock: new(clock.Manual)}
 	cfg := testConfig(fs)
 	cfg.Dir, cfg.BootID, cfg.Shards, cfg.Manual, cfg.Clock = "/data", boot, 1, true, h.clock
-	cfg.JournalAllowed, cfg.JournalBytes = func() bool { return allowed }, 64<<10
+	cfg.JournalBytes = 64 << 10
 	h.Host = openHost(t, cfg)
 	return h
 }
@@ -85,16 +85,16 @@ func directoryFormat(t *testing.T, fs vfs.FS) (version byte, hasJournal bool) {
 // TestJournalReplay cuts the power of a node, and again at every step of its next start.
 func TestJournalReplay(t *testing.T) {
 	fs := vfs.NewMem(1)
-	h := openJournalHost(t, fs, testBoot, true)
+	h := openJournalHost(t, fs, testBoot)
 	h.startGroups()
 	h.write(24)
 	if version, has := directoryFormat(t, fs); version != 2 || !has {
 		t.Fatalf("version %d, journal %v: releases without a journal must refuse this directory", version, has)
 	}
 	check := func(when string, fs *vfs.Mem) {
-		h := openJournalHost(t, fs, when, true)
-		if version, has := directoryFormat(t, fs); version != 1 || has {
-			t.Errorf("%s: version %d, journal %v after the replay", when, version, has)
+		h := openJournalHost(t, fs, when)
+		if found, err := journal.Read(fs, "/data"); err != nil || len(found.Records) > 0 || found.Corrupt != nil {
+			t.Errorf("%s: the journal holds %+v after the replay (%v)", when, found, err)
 		}
 		h.startGroups()
 		for i, m := range h.machines {
@@ -110,7 +110,7 @@ func TestJournalReplay(t *testing.T) {
 				check(fmt.Sprint("step ", steps), crashed.CrashClone(steps))
 			}
 			return nil
-		}), "boot-2", true)
+		}), "boot-2")
 		check("boot-3", crashed.CrashClone(seed))
 		crashed = nil
 	}
@@ -131,7 +131,7 @@ func TestFailedJournalCheckpointFencesIdleGroup(t *testing.T) {
 			return syscall.EIO
 		}
 		return nil
-	}), testBoot, true)
+	}), testBoot)
 	h.startGroups()
 	h.write(5)
 	idle := h.groups[0]
@@ -142,20 +142,10 @@ func TestFailedJournalCheckpointFencesIdleGroup(t *testing.T) {
 	}
 }
 
-func TestJournalNeedsPermission(t *testing.T) {
-	fs := vfs.NewMem(1)
-	h := openJournalHost(t, fs, testBoot, false)
-	h.startGroups()
-	h.write(5)
-	if version, has := directoryFormat(t, fs); version != 1 || has {
-		t.Errorf("version %d, journal %v: a rollback must remain possible", version, has)
-	}
-}
-
-// TestLostJournalMakesReplicasSuspect: a persisted replica dismisses the loss of its tail, so it must learn that flushed entries are gone.
+// TestLostJournalMakesReplicasSuspect: a persisted replica is not suspect after a power failure, so it must learn that flushed entries are gone.
 func TestLostJournalMakesReplicasSuspect(t *testing.T) {
 	fs := vfs.NewMem(1)
-	h := openJournalHost(t, fs, testBoot, true)
+	h := openJournalHost(t, fs, testBoot)
 	h.startGroups()
 	h.write(5)
 	for name, harm := range map[string]func(*vfs.Mem){
@@ -165,7 +155,7 @@ func TestLostJournalMakesReplicasSuspect(t *testing.T) {
 	} {
 		crashed := fs.CrashClone(1)
 		harm(crashed)
-		suspicion := openJournalHost(t, crashed, "boot-2", true).dir.Suspects.Of(h.groups[0].ID())
+		suspicion := openJournalHost(t, crashed, "boot-2").dir.Suspects.Of(h.groups[0].ID())
 		if lost := suspicion&nodedir.LogLost != 0; lost == (name == "intact") {
 			t.Errorf("%s journal: suspicion %v", name, suspicion)
 		}

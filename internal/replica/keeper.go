@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/base/loglimit"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/storage/segment"
@@ -59,17 +60,18 @@ type keeperState struct {
 // keeperTask is a deletion when removal is not nil, else, in this order: a flush, a checkpoint when state is not nil, a hint, the
 // reading of a checkpoint to be copied when offer is not nil.
 type keeperTask struct {
-	g        *Group
-	index    uint64
-	state    []byte
-	hint     func() error
-	flush    bool
-	first    bool // background flush since the log was opened
-	appended uint64
-	removal  *segment.Removal
-	offer    *snapshot.Offer
-	reports  []side.Message // sent after the flush
-	waiters  []chan<- error // get the task's outcome
+	g           *Group
+	index       uint64
+	state       []byte
+	hint        func() error
+	flush       bool
+	first       bool // background flush since the log was opened
+	endsCaching bool // see switchDurability
+	appended    uint64
+	removal     *segment.Removal
+	offer       *snapshot.Offer
+	reports     []side.Message // sent after the flush
+	waiters     []chan<- error // get the task's outcome
 }
 
 func newKeeper(h *Host) *keeper {
@@ -97,7 +99,7 @@ func (k *keeper) run(tasks []keeperTask) {
 // expectFlushes lets many logs share a flush of the volume. First flushes add up across batches: each includes all directories above its
 // log, which slows the writers down so much that no single batch would become large enough.
 func (k *keeper) expectFlushes(tasks []keeperTask) {
-	if logs := k.firstFlushes + len(tasks); logs >= segment.ManyLogs {
+	if logs := k.firstFlushes + len(tasks); logs >= vfs.ManyFlushes {
 		k.host.handles.ExpectFlushes(logs)
 		k.firstFlushes = 0
 		return
@@ -153,6 +155,10 @@ func (c *keeperDone) run(s *shard) {
 	} else {
 		g.keeping = false
 		answer(t.waiters, c.err)
+		if t.endsCaching {
+			g.endCaching(c.err)
+		}
+		defer g.switchDurability()
 		defer g.flushForWaiters()
 		defer g.confirmCopy(g.waitingReports...)
 		g.waitingReports = nil
@@ -267,7 +273,8 @@ func (g *Group) housekeep(idle bool) {
 	if g.checkpointDue && now-g.failedAt >= checkpointRetry {
 		g.guard(func(g *Group) { g.keep(false) })
 	}
-	if !g.phase.active() || g.cfg.Persisted || g.keeping {
+	g.switchDurability()
+	if !g.phase.active() || !g.mayHaveCached() || g.keeping {
 		return
 	}
 	if appended := g.log.Appended(); g.unflushed && appended != g.flushed && (idle || now-g.flushedAt >= flushEvery) {

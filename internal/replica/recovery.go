@@ -68,7 +68,8 @@ func (p *recoveryPort) Status() recovery.Status {
 	st := recovery.Status{
 		Members: p.members.Load(), State: p.state, Leader: p.leader.Load(), Term: p.term.Load(), VoteTerm: p.vote.Term, LeadTerm: p.leadTerm,
 		LogIndex: p.log.LastIndex(), LastIndex: (*Group)(p).lastIndex(), Suspended: p.phase == phaseSuspended,
-		Lost: p.files.lost(p.log), Logged: p.mover.logged, KeepsLogs: p.cfg.ID == MetadataGroup,
+		Lost: p.files.lost(p.log), Logged: p.mover.logged, KeepsLogs: p.cfg.ID == MetadataGroup, Commit: p.commit.Load(),
+		Complete: p.admits && !p.truncated,
 	}
 	st.Assign(p.mover.assignment.Load())
 	return st
@@ -80,7 +81,7 @@ func (p *recoveryPort) DescribeLog(index uint64) (term uint64, damaged bool, err
 }
 
 func (p *recoveryPort) Send(m side.Message) {
-	if g := (*Group)(p); m.Kind == side.Report && m.Nonce == inquiryNonce && !g.cfg.Persisted {
+	if g := (*Group)(p); m.Kind == side.Report && m.Nonce == inquiryNonce && g.mayHaveCached() {
 		g.confirmCopy(m)
 	} else {
 		g.sendSide(m)
@@ -130,7 +131,8 @@ func (p *recoveryPort) Clear(known nodedir.Suspicion, goal uint64) bool {
 type suspicionNote struct {
 	g         *Group
 	known     nodedir.Suspicion
-	dismissed bool // see nodedir.Recovered
+	dismissed bool        // see nodedir.Recovered
+	saved     func(error) // of a note without a group: it gets the outcome of the write; may be nil
 }
 
 // addSuspicion records a suspicion, and has it written in the background. Any goroutine.
@@ -142,6 +144,12 @@ func (h *Host) addSuspicion(id GroupID, s nodedir.Suspicion) {
 // storeSuspicions writes the table of suspicions, and tells each cleared group the outcome.
 func (h *Host) storeSuspicions(notes []suspicionNote) {
 	sound := make([]nodedir.Recovered, 0, len(notes))
+	var waiting []func(error)
+	for _, n := range notes {
+		if n.saved != nil {
+			waiting = append(waiting, n.saved)
+		}
+	}
 	notes = slices.DeleteFunc(notes, func(n suspicionNote) bool { return n.g == nil })
 	for _, n := range notes {
 		if n.g.Err() != nil {
@@ -149,7 +157,14 @@ func (h *Host) storeSuspicions(notes []suspicionNote) {
 		}
 		sound = append(sound, nodedir.Recovered{Group: n.g.cfg.ID, Known: n.known, Dismissed: n.dismissed})
 	}
-	for i, err := range h.dir.Suspects.Clear(sound) {
+	outcomes := h.dir.Suspects.Clear(sound)
+	if len(waiting) > 0 {
+		err := h.dir.Suspects.Save() // it writes nothing unless that write has failed, or the table has changed since
+		for _, saved := range waiting {
+			saved(err)
+		}
+	}
+	for i, err := range outcomes {
 		g := notes[i].g
 		g.shard.do(func(s *shard) {
 			s.touch(g) // an installation may have waited for this

@@ -32,15 +32,13 @@ func (h *Host) FlushForShutdown(ctx context.Context) error {
 	return h.dir.MarkFlushed()
 }
 
-// flushesWrites reports whether every entry is flushed before it is acknowledged.
-func (g *Group) flushesWrites() bool { return g.cfg.Persisted || g.host.flushesAll.Load() }
-
-// flushLogs flushes all logs of the node. One that is opened later is flushed by that, if flushesAll is set.
+// flushLogs flushes the logs that may have cached writes. One that is opened later is flushed by that.
 func (h *Host) flushLogs(ctx context.Context) error {
 	groups, complete := h.openGroups()
 	if !complete || h.Unflushed() {
 		return errLogUnavailable
 	}
+	groups = slices.DeleteFunc(groups, func(g *Group) bool { return !g.mayHaveCached() })
 	outcomes := make(chan error, len(groups))
 	for _, g := range groups {
 		posted := g.shard.do(func(*shard) {

@@ -125,7 +125,7 @@ func (g *Group) pump() {
 			j.write = w
 		}
 		// Several of a group may be with the writer at a time, which is what makes one flush of many.
-		if j.flush || j.write != nil && g.flushesWrites() { // it may have been queued before the shutdown began
+		if j.flush || j.write != nil && g.flushesWrites() { // it may have been queued before caching ended
 			g.started++
 			s.unwritten.writer += j.write.Bytes()
 			s.writer.jobs.put(j)
@@ -285,7 +285,7 @@ func isControl(data []byte) bool { return len(data) > 0 && record.KindOf(data) !
 
 // flushesEntry reports whether an entry of the Machine is flushed although the group is not persisted.
 func (g *Group) flushesEntry(data []byte) bool {
-	return limitsLostOffsets(data) || isControl(data) && (g.cfg.PersistControl || record.KindOf(data) == record.KindCoordinatorFlushed)
+	return limitsLostOffsets(data) || isControl(data) && g.cfg.PersistControl
 }
 
 // voting reports whether the votes writer has a job of the group.

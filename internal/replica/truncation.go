@@ -8,6 +8,9 @@ import (
 // A leader's log is truncated if it may lack entries that were acknowledged, and whose offsets consumers have therefore seen. That is so
 // after a sole replica has lost the end of its log, and after a recovery election among too many suspect replicas (recovery/loss.go).
 //
+// It is also assumed of a replica that flushes its writes, if it has started after a power failure and no leader has confirmed its log
+// since (recovery/confirmation.go): a restored snapshot of its disk looks the same.
+//
 // Only that leader knows of it. Until its Machine has committed an entry that accounts for the loss, the evidence is preserved: a sole
 // replica keeps a flag on its disk, suspect replicas stay suspect, and the membership does not change. Otherwise this could happen:
 //
@@ -42,11 +45,11 @@ func limitsLostOffsets(data []byte) bool {
 }
 
 // dismissSuspicion drops a suspicion that is irrelevant at startup. A sole replica's log then counts as truncated, which is stored no later
-// than the end of the suspicion.
+// than the end of the suspicion. Any replica with the truncated flag then seeks a leader's confirmation.
 func (g *Group) dismissSuspicion() {
-	dismissed := g.recovery.Dismiss(g.cfg.Persisted)
+	dismissed := g.recovery.Dismiss()
 	_, truncatable := g.machine.(Truncatable)
-	lostTail := dismissed == nodedir.TailLost && !g.cfg.Persisted
+	lostTail := dismissed == nodedir.TailLost
 	lostFlushed := dismissed&^nodedir.TailLost != 0 && g.log.LastIndex() > 0 // a suspicion of all groups includes new ones
 	switch {
 	case !truncatable:
@@ -56,6 +59,16 @@ func (g *Group) dismissSuspicion() {
 	}
 	if dismissed != 0 {
 		g.host.suspicions.put(suspicionNote{g: g, known: dismissed, dismissed: true})
+	}
+	if g.host.dir.Suspects.Truncated(g.cfg.ID) {
+		g.recovery.Doubt()
+	}
+}
+
+// seekConfirmation runs whenever the group has advanced.
+func (g *Group) seekConfirmation() {
+	if g.phase == phaseReplicating && g.recovery.SeekConfirmation() {
+		g.clearTruncatedFlag()
 	}
 }
 

@@ -89,7 +89,6 @@ func newWriter(s *shard) *writer { return &writer{shard: s, jobs: newBacklog[*jo
 // run is one round. Every job goes back to the shard, also one that was skipped, and in the order in which it came: the shard counts them
 // (started), and takes the next one of a group for its first.
 func (w *writer) run(jobs []*job) {
-	defer w.shard.host.cfg.DiskWaits.Begin(uint32(w.shard.number)).End()
 	w.writes, w.round = w.writes[:0], w.round[:0]
 	for _, j := range jobs {
 		j.err = nil
@@ -99,7 +98,10 @@ func (w *writer) run(jobs []*job) {
 			continue
 		}
 		if j.reconfigures {
-			if j.err = j.g.files.markReconfigured(); j.err != nil {
+			wait := w.shard.host.cfg.DiskWaits.Begin(uint32(w.shard.number))
+			j.err = j.g.files.markReconfigured()
+			wait.End()
+			if j.err != nil {
 				j.g.writerFailed.Store(true)
 				continue
 			}

@@ -149,6 +149,7 @@ func (n *node) machine(p *process, clustered bool) machine.Machine {
 		Clients: network.Listen(address(n.host, clientPort)), Kafka: network.Listen(address(n.host, kafkaPort)),
 		Skew: func() time.Duration { return time.Duration(n.skew.Load() + n.w.clockLead.Load()) }, Audit: p.audit,
 	}
+	m.JournalBytes = 256 << 10
 	m.HTTP = network.Listen(address(n.host, httpPort))
 	if n.w.registry != nil {
 		m.SchemaRegistry = network.Listen(address(n.host, registryPort))

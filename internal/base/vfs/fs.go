@@ -59,6 +59,9 @@ type FS interface {
 	MountID(dir string) string
 }
 
+// ManyFlushes is from how many flushes of files and directories on one flush of their Volume is less work.
+const ManyFlushes = 128
+
 // Volume is a mounted file system.
 type Volume interface {
 	// Has reports whether a directory is on it.

@@ -57,6 +57,25 @@ func (w *OpWatch) SyncDir(dir string) error {
 	return w.FS.SyncDir(dir)
 }
 
+// OpenVolume implements FS.
+func (w *OpWatch) OpenVolume(dir string) (Volume, error) {
+	v, err := w.FS.OpenVolume(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &countedVolume{v, w}, nil
+}
+
+type countedVolume struct {
+	Volume
+	watch *OpWatch
+}
+
+func (v *countedVolume) Sync() error {
+	defer v.watch.Other.Begin(0).End()
+	return v.Volume.Sync()
+}
+
 // Free implements FS.
 func (w *OpWatch) Free(dir string) (free, total uint64, err error) {
 	defer w.Other.Begin(0).End()

@@ -75,7 +75,8 @@ func (s *Service) AlterTopicConfigs(ctx context.Context, a *broker.Access, name 
 		if err != nil || alter.ValidateOnly {
 			return err
 		}
-		if err := a.ConfigureTopic(ctx, t, change); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		err = a.ConfigureTopic(ctx, t, change, topicconfig.NamesDurability(alter.Changes))
+		if !errors.Is(err, wire.ErrTransientNotAccepted) {
 			return err
 		}
 	}

@@ -117,6 +117,7 @@ func (c *Conn) change(bound admitted, q wire.Request, number uint64, stamp wire.
 	case wire.OpJoinConsumerGroup:
 		answer = c.b.afterJoin(bound.client, answer)
 	}
+	answer = c.b.afterSwitch(q, answer)
 	if mutation.inDebt() {
 		return c.commitThrottled(mutation, cmd, answer, to)
 	}

@@ -58,10 +58,15 @@ func (a *Access) GrowTopic(ctx context.Context, t *metadata.Topic, total uint32,
 }
 
 // ConfigureTopic makes a change that was computed from t. It fails with [wire.ErrTransientNotAccepted] if the topic has changed since.
-func (a *Access) ConfigureTopic(ctx context.Context, t *metadata.Topic, change metadata.ConfigureKafkaTopic) error {
+// If the request names the topic's durability, or changes it, ConfigureTopic waits until that is in effect.
+func (a *Access) ConfigureTopic(ctx context.Context, t *metadata.Topic, change metadata.ConfigureKafkaTopic, namesDurability bool) error {
 	change.KafkaTarget, change.Before = a.target(t), t.ConfigDigest()
-	return a.commitAs(ctx, metadata.OpConfigureKafkaTopic, change.Append(nil),
+	index, err := a.commitAt(ctx, metadata.OpConfigureKafkaTopic, change.Append(nil),
 		kafkaUpdate{&wire.UpdateTopic{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), Name: t.Name, Options: change.Set}, &change})
+	if err != nil || !namesDurability && change.Result(t).CachesWrites() == t.CachesWrites() {
+		return err
+	}
+	return a.c.b.awaitDurability(ctx, index, wire.ID(t.Stream), wire.ID(t.ID))
 }
 
 func (a *Access) target(t *metadata.Topic) metadata.KafkaTarget {

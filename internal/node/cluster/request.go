@@ -162,6 +162,9 @@ const (
 	// CodeHoldsIsolated asks whether a share consumer holds an isolated message on a node, from cluster version 12.
 	CodeHoldsIsolated wire.Code = 9183
 
+	// CodeDurability has a node wait until a topic's durability is in effect in its replicas, from cluster version 16.
+	CodeDurability wire.Code = 9185
+
 	// The following serve mirrors, from cluster version 11.
 
 	// CodeCheckSource has a node read a profile and log in to the source.

@@ -37,6 +37,8 @@ type Machine struct {
 	Skew func() time.Duration
 	// StallLimit is how long a flush may take, or a storage error may last, before the health probes fail.
 	StallLimit time.Duration
+	// JournalBytes is the size of the journal, which a disk in memory allocates at once.
+	JournalBytes int64
 	// UploadBacklog is how many bytes of a tiered partition may wait for their upload.
 	UploadBacklog uint64
 	// WrapPeers intercepts the node's calls to other nodes.

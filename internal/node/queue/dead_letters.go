@@ -62,7 +62,7 @@ func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscript
 		}
 	}
 	// The source's log, whatever its durability, can be flushed first. A power failure would then keep only the outcome that finishes them.
-	if target.Config.Durability != wire.DurabilityPersisted {
+	if s.cfg.Store.Catalog().DurabilityOf(target) != wire.DurabilityPersisted {
 		if err := s.cfg.Router.Flush(ctx, part); err != nil {
 			return 0, failure(err)
 		}

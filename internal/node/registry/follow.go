@@ -103,7 +103,7 @@ func (s *Service) advance(conn *broker.Conn, v view) (*view, error) {
 		v.State, next = schemas.New(), v.bounds.Start
 	}
 	// The reader flushes, not the writer: any node may hand out an id as soon as it has replayed it.
-	if t := v.topic; next < v.bounds.Stable && t.Config.Durability != wire.DurabilityPersisted && !t.ReadOnly() {
+	if t := v.topic; next < v.bounds.Stable && v.catalog.DurabilityOf(t) != wire.DurabilityPersisted && !t.ReadOnly() {
 		if _, err := conn.Get(&wire.FlushUnsavedBuffer{Stream: wire.ID(t.Stream), Topic: wire.ID(t.ID), Fsync: true}); err != nil {
 			return nil, fmt.Errorf("flush: %w", err)
 		}

@@ -99,6 +99,7 @@ func (r *Router) handleCalls() {
 	leaveCall.Handle(r, r.serveLeave)
 	readOffsetCall.Handle(r, r.serveOffsetRead)
 	restoreCall.Handle(r, r.serveRestore)
+	durabilityCall.Handle(r, r.serveDurability)
 	flushCall.Handle(r, r.serveFlush)
 	flushQuorumCall.Handle(r, func(ctx context.Context, p *store.Partition, _ None) (None, error) {
 		return None{}, r.FlushAsPrimary(ctx, p)

@@ -69,7 +69,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 		urgent := make(chan struct{})
 		close(urgent) // consumers must not wait until thousands of partitions have started
 		err := s.startGroup(&c.Replica, urgent, func(cfg *replica.GroupConfig) {
-			cfg.Machine, cfg.LargeEntries, cfg.PersistSome, cfg.Labels = c.machine, true, true, labels
+			cfg.Machine, cfg.LargeEntries, cfg.Persisted, cfg.Labels = c.machine, true, true, labels
 		})
 		withRemedy := []any{"coordinator", ref.Partition}
 		if !isPassingFault(err) {

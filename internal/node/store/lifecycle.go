@@ -185,7 +185,7 @@ func (s *Store) addPartition(cat *metadata.Catalog, ref metadata.GroupRef) *Part
 		return nil
 	}
 	t, mp, _ := part.find(cat)
-	part.start = func() { s.startPartition(part, t, mp) }
+	part.start = func() { s.startPartition(part, t.Config, mp) }
 	s.parts[part.id] = part
 	s.enqueueStart(&s.background, part)
 	return part
@@ -265,8 +265,7 @@ func (p *Partition) paused() bool {
 	return !exists || t.PausedUntil() != 0 && t.PausedUntil() > p.store.cfg.Clock.Now()
 }
 
-func (s *Store) startPartition(part *Partition, t *metadata.Topic, mp metadata.Partition) {
-	cfg := t.Config
+func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {
 	part.machine = partition.New(partition.Config{
 		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: s.cfg.Clock, FirstOffset: mp.First, Mirrored: mp.Mirrored,
 		Clients: s.cfg.Clients, OffsetKeys: s.cfg.OffsetKeys, Position: s.cfg.Metadata.Applied, Keys: s.cfg.Keys, ReadCache: s.readCache,
@@ -289,7 +288,8 @@ func (s *Store) startPartition(part *Partition, t *metadata.Topic, mp metadata.P
 	})
 	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
 		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.Labels()
-		c.Persisted, c.PersistControl = !t.CachesWrites(), cfg.ConsumerOffsetDurability == wire.DurabilityPersisted
+		c.Persisted = part.persisted(s.Catalog())
+		c.PersistControl = cfg.ConsumerOffsetDurability == wire.DurabilityPersisted
 		c.Watched = part.watched
 		if s.Bucket() != nil {
 			c.Archive = part.copyFromObject

@@ -27,8 +27,8 @@ type Move struct {
 	replica.MoveStatus
 }
 
-// assign passes the catalog's assignment and first term to a running replica. It requires s.mu, under which cat was read: assignments of
-// the same epoch must not be reordered.
+// assign passes the catalog's assignment, first term and durability to a running replica. It requires s.mu, under which cat was read:
+// assignments of the same epoch must not be reordered.
 func (s *Store) assign(cat *metadata.Catalog, r *Replica) {
 	mp, exists := cat.Lookup(r.incarnation.GroupRef)
 	if !exists || !r.Running() || r.Deleted() {
@@ -38,6 +38,9 @@ func (s *Store) assign(cat *metadata.Catalog, r *Replica) {
 		s.cfg.Logger.Error("invalid assignment", "error", err)
 	}
 	r.raft.RaiseTerm(mp.FirstTerm())
+	if part := s.parts[r.id]; part != nil {
+		r.raft.SetPersisted(part.persisted(cat))
+	}
 	if !mp.Moving() {
 		delete(s.moving, r.id)
 		return

@@ -1,7 +1,7 @@
 // Package recovery decides what a suspect replica may do, and when it has recovered. It is a state machine without clock or I/O.
 //
-// A replica is suspect when it may have lost data that it acknowledged: its machine lost power, its log is corrupt, or its directory
-// was emptied or replaced by an old copy.
+// A replica is suspect when it may have lost data that it acknowledged: its machine lost power while it cached writes, its log
+// is corrupt, or its directory was emptied or replaced by an old copy.
 //
 // A suspect replica neither votes nor campaigns until its log matches a leader's up to the goal, the leader's last index at their first
 // contact. That covers everything the replica ever helped to commit. Its acknowledgements count meanwhile, because it does have those
@@ -12,7 +12,7 @@
 // election in which a forgotten vote counts can still be running.
 //
 // Without a leader, the suspect replicas hold a recovery election (election.go): when all voters have answered and none knows a leader,
-// the one with the longest log is elected. Entries that reached no disk are then lost, which the durability `replicated` allows. Unless
+// the one with the longest log is elected. Entries that reached no disk are then lost, which write caching allows. Unless
 // the healthy voters elect a leader by themselves, there is none until all have answered, because the missing voter may have what the
 // others lost. A node that is permanently gone is replaced by one with an empty directory, which answers. An empty replacement cannot win
 // (Status.Lost), so a partition that has lost all its logs gets no leader.

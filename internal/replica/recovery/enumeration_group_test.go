@@ -88,7 +88,7 @@ func (m *member) start() {
 	if m.has(deposed) || m.has(usurper) {
 		m.status.LogIndex += tailLength
 	}
-	m.dismissed = m.machine.Dismiss(false) != 0
+	m.dismissed = m.machine.Dismiss() != 0
 	m.machine.Tick() // the first round starts after an election timeout
 	m.machine.Tick()
 }

@@ -128,6 +128,7 @@ func (m *Machine) Truncated() bool { return m.loss.truncated }
 
 // EndTruncation must be called once a committed entry accounts for the loss. Suspect followers get their goals at their next request.
 func (m *Machine) EndTruncation() {
+	m.doubt = doubt{}
 	m.loss.truncated = false
 	m.loss.completeIn = m.replica.Status().LeadTerm
 }

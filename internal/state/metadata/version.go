@@ -121,9 +121,6 @@ const (
 	// The option [wire.OptCompressionType] takes effect. An older node would ignore it.
 	ServerCompression Feature = 10
 
-	// A node may use a journal. Until then it may be rolled back to a release that cannot replay one.
-	Journal Feature = 10
-
 	// Version 11, that of release 0.3.0
 
 	// The entry time of the metadata and of partitions steps back after a clock was far ahead. An older node would keep the later time.

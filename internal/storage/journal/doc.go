@@ -2,8 +2,8 @@
 // to its files first, without flushing them, and then gives a copy of the bytes to [Journal.Append]. The journal is read only after
 // a crash ([Replay]) or a failed flush ([Journal.Restore]). docs/internals/storage-format.md has the layout.
 //
-// The file is a ring that is filled with zeros once and then overwritten, so that a flush writes no file system metadata. It is created
-// when it would have saved as many flushes as its creation costs, and removed by [Journal.Close].
+// The file is a ring. In its first lap zeros are written ahead of the batches, so that few flushes write file system metadata. It is
+// created when the node starts, and removed by [Journal.Close].
 //
 // # Invariants
 //

@@ -9,8 +9,13 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
-// bytesPerFlush is how many zeros are written in about the time of one flush.
-const bytesPerFlush = 64 << 10
+const (
+	// bytesPerFlush is how many zeros are written in about the time of one flush. A creation or a removal that has failed is tried again
+	// once the writes without the journal have cost as much as filling it.
+	bytesPerFlush = 64 << 10
+	// zeroAhead is how many sectors are filled at a time in the first lap.
+	zeroAhead = 1 << 20 / sectorSize
+)
 
 // Config is the configuration of a Journal. All fields must be set.
 type Config struct {
@@ -52,11 +57,11 @@ type Stats struct {
 type state uint8
 
 const (
-	absent   state = iota // there has been too little demand
+	absent   state = iota // it could not be created, or was removed after a failure
 	creating              // Maintain is to create the file
 	active
 	broken   // it takes no more records; Maintain is to flush the files and remove it
-	retained // that has failed, so it stays until there is demand for another attempt
+	retained // that has failed, so it stays until the next attempt
 	removed  // by Close
 )
 
@@ -66,8 +71,9 @@ type Journal struct {
 	sectors uint64
 
 	// Owned by the goroutine that has set writing.
-	file vfs.File
-	buf  []byte
+	file   vfs.File
+	buf    []byte
+	filled uint64 // sectors that have been written at least once
 
 	maintaining chan struct{} // capacity 1; held by Maintain, Restore and Close. It is no mutex, because they wait for the disk
 	contents    *Contents     // guarded by maintaining: as Restore has read them, until the file is removed
@@ -75,7 +81,7 @@ type Journal struct {
 	mu      sync.Mutex
 	written sync.Cond // a batch is done
 	state   state
-	demand  int64 // flushes that a journal would have saved
+	demand  int64 // writes since the last attempt
 	guards  uint64
 	open    *batch // collects entries while the previous one is written
 	writing bool
@@ -103,9 +109,10 @@ type batch struct {
 	durable bool
 }
 
-// New returns a journal without a file. An earlier one must have been replayed and removed.
+// New returns a journal whose file the first Maintain creates. An earlier one must have been replayed and removed.
 func New(cfg Config) *Journal {
 	j := &Journal{cfg: cfg, sectors: uint64(cfg.Bytes/pageSize) * pageSectors, open: new(batch), pending: map[string]source{}}
+	j.state = creating
 	j.written.L = &j.mu
 	j.maintaining = make(chan struct{}, 1)
 	return j
@@ -125,14 +132,14 @@ func (j *Journal) NewGuardID() string {
 	return fmt.Sprintf("%016x", j.cfg.Run+j.guards)
 }
 
-// Ready reports whether the journal accepts records. The caller has small writes to so many files, which counts as demand for it.
+// Ready reports whether the journal accepts records. The caller has small writes to so many files.
 func (j *Journal) Ready(files int) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.state != absent && j.state != retained {
 		return j.state == active
 	}
-	j.demand += int64(files - 1)
+	j.demand += int64(files)
 	if j.demand*bytesPerFlush < j.cfg.Bytes {
 		return false
 	}
@@ -232,7 +239,21 @@ func (j *Journal) write(b *batch, first, tail uint64) error {
 			return err
 		}
 	}
+	err := j.fillAhead(first + uint64(size/sectorSize))
+	if err != nil {
+		return err
+	}
 	return j.file.Datasync()
+}
+
+// fillAhead writes zeros after a batch that has reached new blocks, since the first write to a preallocated block changes metadata.
+func (j *Journal) fillAhead(end uint64) error {
+	if end <= j.filled || end >= j.sectors {
+		return nil
+	}
+	j.filled = min(end+zeroAhead, j.sectors)
+	_, err := j.file.WriteAt(make([]byte, (j.filled-end)*sectorSize), sectorOffset(end, j.sectors))
+	return err
 }
 
 // wake requires j.mu.

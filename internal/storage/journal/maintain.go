@@ -96,26 +96,25 @@ func (j *Journal) create() error {
 	}
 	j.setFailed(false)
 	j.setState(active)
-	j.cfg.Logger.Info("journal created for persisted topics", "bytes", j.cfg.Bytes)
+	j.cfg.Logger.Debug("journal created", "bytes", j.cfg.Bytes)
 	return nil
 }
 
-// format writes every block, since the first write to a block that is only preallocated changes metadata.
+// format gives the file its header and its disk space. The ring reads as zeros.
 func (j *Journal) format() error {
-	const flushEach = 4 << 20 // other flushes wait for no more than this
+	size := pageSize + int64(j.sectors)*sectorSize
+	j.filled = 0
 	if _, err := j.file.WriteAt(encodeHeader(j.sectors), 0); err != nil {
 		return err
 	}
-	size := int64(j.sectors) * sectorSize
-	zeros := make([]byte, min(size, bytesPerFlush))
-	for at := int64(0); at < size; {
-		n, err := j.file.WriteAt(zeros[:min(int64(len(zeros)), size-at)], pageSize+at)
-		if at += int64(n); err == nil && (at%flushEach == 0 || at == size) {
-			err = j.file.Datasync()
-		}
-		if err != nil {
-			return err
-		}
+	if err := j.file.Preallocate(0, size); err != nil {
+		return err
+	}
+	if err := j.file.Truncate(size); err != nil {
+		return err
+	}
+	if err := j.file.Datasync(); err != nil {
+		return err
 	}
 	return j.cfg.FS.SyncDir(j.cfg.Dir)
 }

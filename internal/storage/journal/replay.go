@@ -39,12 +39,7 @@ func byFile(fs vfs.FS, dir string, records []Record) (map[string][]Record, error
 func Replay(fs vfs.FS, dir string, records []Record, parallel int) error {
 	files, err := byFile(fs, dir, records)
 	if err == nil {
-		var replays errgroup.Group
-		replays.SetLimit(parallel)
-		for _, path := range slices.Sorted(maps.Keys(files)) {
-			replays.Go(func() error { return replayFile(fs, path, files[path]) })
-		}
-		err = replays.Wait()
+		err = replayFiles(fs, dir, files, parallel)
 	}
 	if err != nil {
 		return fmt.Errorf("replay journal: %w", err)
@@ -52,7 +47,30 @@ func Replay(fs vfs.FS, dir string, records []Record, parallel int) error {
 	return nil
 }
 
-func replayFile(fs vfs.FS, path string, records []Record) (err error) {
+// replayFiles lets many files share one flush of their volume, where that is possible.
+func replayFiles(fs vfs.FS, dir string, files map[string][]Record, parallel int) error {
+	var volume vfs.Volume
+	if len(files) >= vfs.ManyFlushes {
+		v, err := fs.OpenVolume(dir)
+		if err == nil {
+			defer v.Close()
+			volume = v
+		}
+	}
+	var replays errgroup.Group
+	replays.SetLimit(parallel)
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		flush := volume == nil || !volume.Has(filepath.Dir(path))
+		replays.Go(func() error { return replayFile(fs, path, files[path], flush) })
+	}
+	err := replays.Wait()
+	if err != nil || volume == nil {
+		return err
+	}
+	return volume.Sync()
+}
+
+func replayFile(fs vfs.FS, path string, records []Record, flush bool) (err error) {
 	f, err := fs.OpenFile(path, os.O_RDWR)
 	if vfs.IsNotExist(err) {
 		return nil // deleted by retention: a file is durable before it gets records
@@ -72,6 +90,9 @@ func replayFile(fs vfs.FS, path string, records []Record) (err error) {
 		if _, err := f.WritevAt(r.Data, r.Offset); err != nil {
 			return err
 		}
+	}
+	if !flush {
+		return nil
 	}
 	return f.Datasync()
 }

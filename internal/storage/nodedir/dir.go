@@ -100,7 +100,7 @@ func Open(cfg Config) (_ *Dir, err error) {
 	if err = d.Votes.resume(); err != nil {
 		return nil, err
 	}
-	if id.Unclean || id.torn {
+	if id.hasConsequences() {
 		d.meta.state = runActive
 		d.meta.boot = cacheID(&cfg)
 		if err = d.meta.save(&cfg); err != nil {
@@ -189,6 +189,16 @@ func (d *Dir) Close(orderly bool) error {
 	return errors.Join(err, d.lock.Close())
 }
 
+// flushName makes the path of a new node's directory durable, which another program may have just created. It stays on the directory's
+// own file system, and ignores errors: the ancestors may belong to somebody else.
+func flushName(cfg *Config) {
+	mount := cfg.FS.MountID(cfg.Path)
+	for dir := filepath.Clean(cfg.Path); dir != filepath.Dir(dir) && cfg.FS.MountID(filepath.Dir(dir)) == mount; {
+		dir = filepath.Dir(dir)
+		_ = cfg.FS.SyncDir(dir)
+	}
+}
+
 // lockDir makes the directory and takes its lock.
 func lockDir(cfg *Config) (io.Closer, error) {
 	changed, err := vfs.MakeDirs(cfg.FS, cfg.Path)
@@ -199,6 +209,10 @@ func lockDir(cfg *Config) (io.Closer, error) {
 		if err := cfg.FS.SyncDir(dir); err != nil {
 			return nil, fmt.Errorf("nodedir: create %s: %w", cfg.Path, err)
 		}
+	}
+	_, err = cfg.FS.Stat(filepath.Join(cfg.Path, MetaName))
+	if vfs.IsNotExist(err) {
+		flushName(cfg)
 	}
 	lock, err := cfg.FS.Lock(filepath.Join(cfg.Path, LockName))
 	if locked := (*vfs.LockedError)(nil); errors.As(err, &locked) {

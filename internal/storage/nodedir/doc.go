@@ -17,8 +17,9 @@
 // A vote or an acknowledgement is a promise to other nodes, so it must not be forgotten unnoticed. Three things are noticed:
 //
 //   - The page cache was lost since the last graceful shutdown: the boot id or the mount id differs from that in node.meta. What was
-//     not flushed may be gone, so Open marks the groups that took part in votes as suspect. It does not if the last run had begun its
-//     shutdown, and had recorded that nothing acknowledged is unflushed (Dir.MarkFlushed).
+//     not flushed may be gone, so Open marks the groups that cached writes as suspect (caching.go). The others get the truncated flag,
+//     because a restored snapshot of the volume looks the same. Neither happens if the last run had begun its shutdown, and had recorded
+//     that nothing acknowledged is unflushed (Dir.MarkFlushed).
 //   - The directory was emptied, or an old copy was put back: other nodes have seen a newer one in peers.meta, and refuse it with
 //     ErrOutdated. Dir.Renew then marks everything as suspect and makes this another directory, which they accept.
 //   - A file is corrupt: Open fails, and nothing is changed. Only a corrupt last batch of votes.log is dropped, since a crash can leave one

@@ -28,7 +28,7 @@ type Identity struct {
 	// Run is random and new for every process: two processes can present the same start of copies of one directory.
 	Run uint64
 	// Unclean says that the page cache was lost since the last graceful shutdown, by a reboot or a remount of the volume, or that
-	// this cannot be ruled out: what `replicated` groups had not flushed may be missing.
+	// this cannot be ruled out: what was not flushed may be missing, or the directory may be a restored snapshot of the volume.
 	Unclean bool
 	// Unflushed means that the last run recorded no graceful shutdown, so its writes may be only in the page cache.
 	Unflushed bool
@@ -36,6 +36,8 @@ type Identity struct {
 	Stopping bool
 	// torn is set in place of Unclean if the last run had flushed everything that it acknowledged.
 	torn bool
+	// unmarked means that the last run may have cached writes without setting caching marks.
+	unmarked bool
 }
 
 // cacheID identifies the page cache that holds unflushed writes: it lasts for one mount of the volume in one run of the kernel.
@@ -55,9 +57,12 @@ func cacheID(cfg *Config) string {
 	return id[:min(len(id), maxBootID)]
 }
 
-// recordStart reads or makes node.meta, refuses a foreign directory, and records this start durably. If the page cache was lost, the
-// old cache id and state stay until the consequences are stored (Open): a start that fails before that must not make the next
-// one believe that the machine never went down.
+// hasConsequences reports whether the end of the last run changes suspects.meta.
+func (id Identity) hasConsequences() bool { return id.Unclean || id.torn || id.unmarked }
+
+// recordStart reads or makes node.meta, refuses a foreign directory, and records this start durably. The old cache id and state stay
+// until their consequences are stored (Open): a start that fails before that must not make the next one believe that the machine never
+// went down.
 func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	path := filepath.Join(cfg.Path, MetaName)
 	boot := cacheID(cfg)
@@ -76,6 +81,7 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 			return m, Identity{}, fmt.Errorf("nodedir: %w", err)
 		}
 		m.cluster, m.node = cfg.Cluster, cfg.Node
+		m.state = runClosed
 		if _, err := io.ReadFull(cfg.Rand, m.directory[:]); err != nil {
 			return m, Identity{}, fmt.Errorf("nodedir: generate directory ID: %w", err)
 		}
@@ -95,13 +101,10 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 		cacheLost = unflushed && (m.boot != boot || boot == "")
 	}
 	id := Identity{Directory: m.directory, Unflushed: unflushed || distrusted, Stopping: m.state == runFlushed}
-	switch {
-	case distrusted, cacheLost && m.state != runFlushed:
-		id.Unclean = true
-		m.state = runActive
-	case cacheLost:
-		id.torn = true
-	default:
+	id.Unclean = distrusted || cacheLost && !id.Stopping
+	id.torn = cacheLost && !id.Unclean
+	id.unmarked = unflushed && !id.Stopping && m.state != runActive
+	if !id.hasConsequences() {
 		m.state = runActive
 		m.boot = boot
 	}

@@ -14,7 +14,7 @@ import (
 //	 24  16  cluster id
 //	 40   8  node id
 //	 48   8  start counter
-//	 56   1  state of the last run: 0 = running, 1 = shut down gracefully, 2 = flushed (see Dir.MarkFlushed)
+//	 56   1  state of the last run (runState)
 //	 57   1  length of the cache id
 //	 58  62  cache id (mount id, "/", boot id) under which a start was last complete, zero padded
 //	120   8  XXH3-64 of bytes 0..119
@@ -26,13 +26,14 @@ const (
 	maxBootID        = 62
 )
 
-// runState says how far a run has got with its shutdown. Releases before 0.7.0 read every value but runClosed as runActive.
+// runState says what a run may have left unflushed. A release reads each value that it does not know as runUnmarked.
 type runState uint8
 
 const (
-	runActive  runState = iota // acknowledged writes may be only in the page cache
-	runClosed                  // everything is flushed
-	runFlushed                 // everything that was acknowledged is flushed; other writes may be incomplete
+	runUnmarked runState = iota // acknowledged writes of any group but the metadata; 0.7.0 and earlier run in this state
+	runClosed                   // nothing
+	runFlushed                  // only writes that were not acknowledged; see Dir.MarkFlushed
+	runActive                   // acknowledged writes of the groups with the caching mark
 )
 
 type nodeMeta struct {

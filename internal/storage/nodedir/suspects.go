@@ -1,6 +1,7 @@
 package nodedir
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,8 +28,8 @@ const (
 	LogLost
 )
 
-// suspects.meta says which groups of the node are suspect. It is replaced as a whole; a node that never had
-// reason for suspicion has none.
+// suspects.meta says which groups of the node are suspect, or would be after a power failure. It is replaced as a whole; a node that
+// never had anything to record has none.
 //
 //	 0  8  magic "WPSUSP\0\1" (last byte = format version)
 //	 8  1  suspicion of all groups that are not listed
@@ -36,7 +37,8 @@ const (
 //	16  8  groups that were created above this index of the metadata are not meant by it; 0 = no such bound yet
 //	24  4  number of groups
 //	28  4  zero
-//	32  n  16 each: group, suspicion and truncatedFlag (1), 1 = TailLost stands for the torn mark (1), zero (6); ascending
+//	32  n  16 each: group, suspicion and truncatedFlag (1), 1 = TailLost stands for the torn mark (1),
+//	       1 = caching mark (1), zero (5); ascending
 //	..  8  XXH3-64 of everything before
 //
 // Releases before 0.7.0 ignore the second byte, and so suspect a torn group. A group that really has TailLost needs no mark.
@@ -54,14 +56,28 @@ type suspectTable struct {
 	bound  uint64
 	groups map[group.ID]Suspicion
 
-	truncated map[group.ID]bool
-	torn      map[group.ID]bool
+	truncated, torn, caching groupSet
+}
+
+// groupSet holds the groups that have a mark. Its zero value is empty.
+type groupSet map[group.ID]bool
+
+func (s *groupSet) set(id group.ID, on bool) {
+	switch {
+	case !on:
+		delete(*s, id)
+	case *s == nil:
+		*s = groupSet{id: true}
+	default:
+		(*s)[id] = true
+	}
 }
 
 // listed returns the groups that have a record, ascending.
 func (t *suspectTable) listed() []group.ID {
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(t.groups)), maps.Keys(t.truncated))
 	ids = slices.AppendSeq(ids, maps.Keys(t.torn))
+	ids = slices.AppendSeq(ids, maps.Keys(t.caching))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
@@ -93,8 +109,12 @@ func (t *suspectTable) encode() []byte {
 			flags |= byte(TailLost)
 			torn = 1
 		}
+		var caching byte
+		if t.caching[id] {
+			caching = 1
+		}
 		b = le.AppendUint64(b, uint64(id))
-		b = append(b, flags, torn, 0, 0, 0, 0, 0, 0)
+		b = append(b, flags, torn, caching, 0, 0, 0, 0, 0)
 	}
 	return le.AppendUint64(b, xxh3.Hash(b))
 }
@@ -111,11 +131,12 @@ func decodeSuspects(path string, b []byte) (suspectTable, error) {
 	for r := b[suspectsHeader : len(b)-8]; len(r) > 0; r = r[suspectsRecord:] {
 		id := group.ID(le.Uint64(r))
 		t.groups[id] = Suspicion(r[8] &^ truncatedFlag)
-		t.setTruncated(id, r[8]&truncatedFlag != 0)
+		t.truncated.set(id, r[8]&truncatedFlag != 0)
 		if r[9] == 1 {
 			t.groups[id] &^= TailLost
-			t.setTorn(id)
+			t.torn.set(id, true)
 		}
+		t.caching.set(id, r[10] == 1)
 	}
 	return t, nil
 }
@@ -129,6 +150,7 @@ type Suspects struct {
 	saving sync.Mutex // one writer of the file at a time
 	stored uint64     // raised, as of the last successful write
 	marked bool       // mark is set because a write failed
+	saved  []byte     // what the file holds; nil = unknown
 
 	mu     sync.Mutex
 	table  suspectTable
@@ -136,8 +158,7 @@ type Suspects struct {
 	there  bool   // the file is
 }
 
-// openSuspects reads the table. found are the groups that took part in votes here: after a start that may follow a loss
-// of power the ends of their logs are in doubt.
+// openSuspects reads the table, and records what follows from the end of the last run. found are the groups that took part in votes here.
 func openSuspects(cfg *Config, start Identity, found []group.ID) (*Suspects, error) {
 	s := &Suspects{
 		fs: cfg.FS, path: filepath.Join(cfg.Path, suspectsName), mark: distrustMark{cfg.FS, cfg.Path},
@@ -153,18 +174,30 @@ func openSuspects(cfg *Config, start Identity, found []group.ID) (*Suspects, err
 			return nil, err
 		}
 		s.there = true
+		s.saved = b
 	}
-	if !start.Unclean && !start.torn || len(found) == 0 {
+	if !start.hasConsequences() || len(found) == 0 {
 		return s, nil
 	}
 	for _, id := range found {
-		if start.torn {
-			s.table.setTorn(id)
-		} else {
-			s.table.groups[id] = s.table.of(id) | TailLost
-		}
+		s.table.noteStart(id, start)
 	}
 	return s, s.Save()
+}
+
+func (t *suspectTable) noteStart(id group.ID, start Identity) {
+	if start.unmarked && id != group.Metadata {
+		t.caching.set(id, true)
+	}
+	switch {
+	case start.torn:
+		t.torn.set(id, true)
+	case start.Unclean:
+		t.loseUnflushed(id)
+		if !t.caching[id] && id != group.Metadata {
+			t.truncated.set(id, true)
+		}
+	}
 }
 
 // Of is the suspicion of a group's replica.
@@ -234,7 +267,8 @@ func (s *Suspects) forget(id group.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, there := s.table.groups[id]
-	there = there || s.table.truncated[id] || s.table.torn[id]
+	there = there || s.table.truncated[id] || s.table.torn[id] || s.table.caching[id]
+	delete(s.table.caching, id)
 	delete(s.table.torn, id)
 	delete(s.table.groups, id)
 	delete(s.table.truncated, id)
@@ -253,15 +287,14 @@ func (s *Suspects) Save() error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	s.mu.Lock()
-	empty := s.table.all == 0 && len(s.table.groups) == 0 && len(s.table.truncated) == 0 && len(s.table.torn) == 0
-	if empty && !s.there {
+	if !s.there && s.table.all == 0 && len(s.table.listed()) == 0 {
 		s.mu.Unlock()
 		return nil
 	}
 	b, raised := s.table.encode(), s.raised
 	s.there = true
 	s.mu.Unlock()
-	if err := vfs.ReplaceFile(s.fs, s.path, b); err != nil {
+	if err := s.write(b); err != nil {
 		if raised != s.stored {
 			s.marked, err = true, errors.Join(err, s.mark.set())
 		}
@@ -270,6 +303,19 @@ func (s *Suspects) Save() error {
 	s.stored = raised
 	s.marked = s.marked && s.mark.clear() != nil
 	return nil
+}
+
+// write requires s.saving.
+func (s *Suspects) write(b []byte) error {
+	if bytes.Equal(b, s.saved) {
+		return nil
+	}
+	s.saved = nil
+	err := vfs.ReplaceFile(s.fs, s.path, b)
+	if err == nil {
+		s.saved = b
+	}
+	return err
 }
 
 // Recovered is a group whose replica has regained everything for which it was known to be suspect.

@@ -2,7 +2,7 @@ package nodedir
 
 import "github.com/whippetmq/whippet/internal/base/group"
 
-// A group is marked as torn if the page cache was lost while its replica flushed before it acknowledged (see Dir.MarkFlushed). That is
+// A group is marked as torn if the page cache was lost while its replica flushed before it acknowledged (caching.go). That is
 // no suspicion, because everything that it acknowledged is there. But a write that nobody was told of may be incomplete, which must not
 // be taken for corruption. The mark is stored, since the start that notices the loss may end before it has opened the log.
 
@@ -20,11 +20,4 @@ func (s *Suspects) ClearTorn(id group.ID) (changed bool) {
 	changed = s.table.torn[id]
 	delete(s.table.torn, id)
 	return changed
-}
-
-func (t *suspectTable) setTorn(id group.ID) {
-	if t.torn == nil {
-		t.torn = map[group.ID]bool{}
-	}
-	t.torn[id] = true
 }

@@ -3,7 +3,8 @@ package nodedir
 import "github.com/whippetmq/whippet/internal/base/group"
 
 // truncatedFlag is stored among a group's flags in suspects.meta, but is no suspicion: it does not restrict the replica or its node.
-// It says that a sole replica has resumed from a log that may have lost its end, and that its state machine has yet to act on that.
+// It says that the replica has resumed from a log that may have lost its end, and that neither a leader has confirmed that log nor its
+// own state machine has accounted for the loss.
 const truncatedFlag = 1 << 7
 
 // Truncated reports whether a group has the truncated flag.
@@ -18,17 +19,6 @@ func (s *Suspects) SetTruncated(id group.ID, on bool) (changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed = s.table.truncated[id] != on
-	s.table.setTruncated(id, on)
+	s.table.truncated.set(id, on)
 	return changed
-}
-
-func (t *suspectTable) setTruncated(id group.ID, on bool) {
-	switch {
-	case !on:
-		delete(t.truncated, id)
-	case t.truncated == nil:
-		t.truncated = map[group.ID]bool{id: true}
-	default:
-		t.truncated[id] = true
-	}
 }

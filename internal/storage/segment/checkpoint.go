@@ -66,7 +66,7 @@ func (c Checkpoint) write(fs vfs.FS) error {
 func (h *Handles) WriteCheckpoints(fs vfs.FS, cs []Checkpoint, parallel int) error {
 	errs, staged := make([]error, len(cs)), make([]bool, len(cs))
 	atOnce(len(cs), parallel, func(i int) {
-		if staged[i] = len(cs) >= ManyLogs && h.volume.covers(cs[i].Dir); staged[i] {
+		if staged[i] = len(cs) >= vfs.ManyFlushes && h.volume.covers(cs[i].Dir); staged[i] {
 			errs[i] = cs[i].stage(fs)
 		} else {
 			errs[i] = cs[i].write(fs)

@@ -15,7 +15,8 @@ import (
 // segment, a truncation, a large append) flushes the log itself, so a journal record always extends a durable prefix of a durable file.
 //
 // The records of a log count while its guard file exists. The log is flushed and the guard is removed before the log is truncated or
-// closed, so no record is replayed over newer entries, a snapshot or another replica in the same directory.
+// closed, so no record is replayed over newer entries, a snapshot or another replica in the same directory. Only a log that is closed
+// after the journal's removal keeps its guard, for the next process.
 
 const (
 	guardPrefix = "journaled-"
@@ -61,7 +62,7 @@ func commitLogs(logs []logSync, index map[*Log]int, ws []*Write, parallel int) {
 		j = logs[i].l.o.Journal
 	}
 	if j == nil {
-		syncLogs(logs, parallel)
+		syncRound(logs, parallel)
 		return
 	}
 	runs := make([]appendRun, len(logs))
@@ -72,7 +73,7 @@ func commitLogs(logs []logSync, index map[*Log]int, ws []*Write, parallel int) {
 	}
 	journaled, entries := selectJournaled(j, logs, runs)
 	if len(journaled) == 0 {
-		syncLogs(logs, parallel)
+		syncRound(logs, parallel)
 		return
 	}
 	var direct []logSync
@@ -84,7 +85,8 @@ func commitLogs(logs []logSync, index map[*Log]int, ws []*Write, parallel int) {
 	var rest []logSync
 	steps := [...]func(){
 		func() {
-			durable := j.Append(entries)
+			var durable bool
+			logs[0].count(func() { durable = j.Append(entries) })
 			for _, i := range journaled {
 				if durable {
 					logs[i].l.journaled.end = runs[i].end
@@ -92,9 +94,9 @@ func commitLogs(logs []logSync, index map[*Log]int, ws []*Write, parallel int) {
 					rest = append(rest, logs[i])
 				}
 			}
-			syncLogs(rest, parallel)
+			syncRound(rest, parallel)
 		},
-		func() { syncLogs(direct, parallel) },
+		func() { syncRound(direct, parallel) },
 	}
 	atOnce(1+min(len(direct), 1), parallel, func(i int) { steps[i]() })
 	for _, g := range append(direct, rest...) {
@@ -110,8 +112,13 @@ func selectJournaled(j *journal.Journal, logs []logSync, runs []appendRun) (sele
 			small = append(small, i)
 		}
 	}
-	if len(small) == 0 || !j.Ready(len(small)) {
+	if !j.Ready(len(small)) {
 		return nil, nil
+	}
+	for i := range logs {
+		if g := &logs[i]; g.l.o.Journal == j && g.l.journaled == nil {
+			g.count(g.l.createGuard) // this round's flush of the log makes it durable
+		}
 	}
 	selected, entries = small[:0], make([]journal.Entry, 0, len(small))
 	for _, i := range small {
@@ -126,7 +133,6 @@ func selectJournaled(j *journal.Journal, logs []logSync, runs []appendRun) (sele
 func (l *Log) journalEntry(r *appendRun) (journal.Entry, bool) {
 	st := l.journaled
 	if st == nil {
-		l.createGuard() // this round's flush of the log makes it durable
 		return journal.Entry{}, false
 	}
 	if st.s != r.s {
@@ -170,7 +176,7 @@ func (l *Log) syncForJournal() error {
 // leaveJournal voids the log's journal records. If the log cannot be flushed they stay valid, for Journal.Restore or the next start.
 func (l *Log) leaveJournal() error {
 	st, j := l.journaled, l.o.Journal
-	if st == nil {
+	if st == nil || j.Removed() {
 		return nil
 	}
 	if j.Needs(st.guard) {
@@ -182,10 +188,8 @@ func (l *Log) leaveJournal() error {
 	if err := l.fs.Remove(filepath.Join(l.dir, path.Base(st.guard))); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
-	if !j.Removed() {
-		if err := l.fs.SyncDir(l.dir); err != nil && !vfs.IsNotExist(err) {
-			return l.fail(err)
-		}
+	if err := l.fs.SyncDir(l.dir); err != nil && !vfs.IsNotExist(err) {
+		return l.fail(err)
 	}
 	l.journaled = nil
 	return nil
@@ -196,16 +200,23 @@ func (d Dir) Journaled() bool { return slices.ContainsFunc(d.Entries, isGuard) }
 
 func isGuard(e vfs.DirEntry) bool { return !e.Dir && strings.HasPrefix(e.Name, guardPrefix) }
 
-// removeGuards deletes the guards that a crash or a failed Close has left. Options.SyncOnOpen makes that durable.
-func (d Dir) removeGuards(j *journal.Journal) error {
+// inheritGuard takes over the guard of a Flushed log, so that its first write needs no flush of the directory. It deletes all other
+// guards, which a crash or a failed Close has left. Options.SyncOnOpen makes that durable.
+func (l *Log) inheritGuard(d Dir) error {
+	j := l.o.Journal
 	for _, e := range d.Entries {
 		if !isGuard(e) {
 			continue
 		}
 		name := filepath.Join(d.path, e.Name)
 		if j != nil {
-			if guard, _ := j.Relative(name); j.Needs(guard) {
+			guard, local := j.Relative(name)
+			if j.Needs(guard) {
 				return fmt.Errorf("%w: it has yet to be restored from the journal", ErrSyncFailed)
+			}
+			if local && l.o.Flushed && l.journaled == nil {
+				l.journaled = &journalState{guard: guard, flush: l.syncForJournal}
+				continue
 			}
 		}
 		if err := d.fs.Remove(name); err != nil && !vfs.IsNotExist(err) {

@@ -26,6 +26,8 @@ const (
 type Options struct {
 	// Group is the id of the group, which every segment header carries.
 	Group uint64
+	// Root is the highest directory that is flushed for the log's name. Empty is the root of the file system.
+	Root string
 	// SegmentBytes is how many data bytes a segment takes before the next one
 	// begins; the batch that reaches it is written whole. Zero is 1 GiB.
 	SegmentBytes int64
@@ -50,6 +52,9 @@ type Options struct {
 	// Journal, if not nil, lets Flush make small appends durable without a
 	// flush of the log. It requires SyncOnOpen.
 	Journal *journal.Journal
+	// Waits counts the operations of Flush one by one, so that a long round does not look like a disk that hangs. Nil counts for
+	// this log alone.
+	Waits *vfs.OpCounter
 	// OnJournalFlushError, if not nil, receives the error of a flush that the
 	// journal began, which the owner of an idle log would otherwise never see.
 	// It is called on any goroutine.
@@ -87,6 +92,9 @@ type Options struct {
 	// have flushed. Groups whose acknowledgement promises a flush need it,
 	// because after Open the entries count as stored.
 	SyncOnOpen bool
+	// Flushed says that the directory is durable as it is, and that no journal has records of the log. Open then flushes nothing
+	// that it has not changed itself.
+	Flushed bool
 }
 
 // Recovery tells what Open found.
@@ -228,7 +236,7 @@ type Log struct {
 
 	cuts   uint32 // how many truncations there were
 	closed bool
-	// dirtyPath tells that directories above the log may not have been flushed
+	// dirtyPath tells that the directories up to Options.Root may not have been flushed
 	// since an earlier process made them.
 	dirtyPath bool
 
@@ -291,6 +299,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Cache == nil {
 		o.Cache = NewCache(defaultCacheBytes)
+	}
+	if o.Waits == nil {
+		o.Waits = new(vfs.OpCounter)
 	}
 	if o.Handles == nil {
 		o.Handles = NewHandles(defaultMaxFiles, defaultIndexBytes)

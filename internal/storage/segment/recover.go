@@ -156,7 +156,7 @@ func (d Dir) Open(o Options, verified uint64) (*Log, Recovery, error) {
 }
 
 func (r *recovery) run(d Dir) error {
-	err := d.removeGuards(r.l.o.Journal)
+	err := r.l.inheritGuard(d)
 	if err != nil {
 		return err
 	}
@@ -750,6 +750,13 @@ func (r *recovery) build(d Dir) error {
 			return err
 		}
 	}
+	if l.o.Flushed {
+		for _, s := range l.segs {
+			s.durable = s.written
+		}
+		l.dirtyPath = false
+		return nil
+	}
 	// What the earlier process wrote, or cut off, it may not have flushed.
 	for _, s := range l.segs {
 		if s.end.Index > r.durable || s == l.active() {
@@ -761,10 +768,13 @@ func (r *recovery) build(d Dir) error {
 	for _, path := range d.generations {
 		l.dirtyDir = append(l.dirtyDir, path)
 	}
-	if l.o.SyncOnOpen {
-		return l.Sync()
+	if !l.o.SyncOnOpen {
+		return nil
 	}
-	return nil
+	if l.o.Journal != nil && l.o.Journal.Ready(0) {
+		l.createGuard()
+	}
+	return l.Sync()
 }
 
 // createSegment makes the file of an empty segment durably.

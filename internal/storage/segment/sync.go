@@ -83,10 +83,35 @@ func (l *Log) syncInherited() error {
 // logSync is the flush of one log.
 type logSync struct {
 	l          *Log
+	awaited    bool // it belongs to a round of Flush
 	dirs       []string
 	dirChanges uint64
 	from, upTo int // of the jobs
 	err        error
+}
+
+// count runs one operation of the flush.
+func (g *logSync) count(operation func()) {
+	if g.awaited {
+		defer g.l.beginWait().End()
+	}
+	operation()
+}
+
+func (l *Log) beginWait() vfs.RunningOp { return l.o.Waits.Begin(uint32(l.o.Group)) }
+
+// syncRound is syncLogs for a round of Flush, which must be short however many logs it has.
+func syncRound(logs []logSync, parallel int) {
+	flushes := 0
+	for _, g := range logs {
+		g.l.mu.RLock()
+		flushes += len(g.l.dirty) + len(g.l.dirtyDir)
+		g.l.mu.RUnlock()
+	}
+	if flushes > 0 {
+		logs[0].l.o.Handles.ExpectFlushes(flushes)
+	}
+	syncLogs(logs, parallel)
 }
 
 // syncLogs flushes logs of one node, with so many files at a time, and each directory once.
@@ -109,13 +134,15 @@ func syncLogs(logs []logSync, parallel int) {
 		}
 		dirs = append(dirs, g.dirs...)
 	}
-	atOnce(len(jobs), parallel, func(i int) { jobs[i].run() })
+	atOnce(len(jobs), parallel, func(i int) { logs[0].count(jobs[i].run) })
 	var failed map[string]error
 	if len(dirs) > 0 {
 		slices.Sort(dirs)
 		dirs = slices.Compact(dirs)
 		errs := make([]error, len(dirs))
-		atOnce(len(dirs), parallel, func(i int) { errs[i] = logs[0].l.fs.SyncDir(dirs[i]) })
+		atOnce(len(dirs), parallel, func(i int) {
+			logs[0].count(func() { errs[i] = logs[0].l.fs.SyncDir(dirs[i]) })
+		})
 		failed = make(map[string]error)
 		for i, err := range errs {
 			if err != nil && !nothingToFlush(err) {
@@ -192,7 +219,7 @@ func (g *logSync) begin(jobs []syncJob) ([]syncJob, error) {
 		dirs = slices.Clone(dirs)
 		for d := l.dir; ; d = filepath.Dir(d) {
 			dirs = append(dirs, d)
-			if d == filepath.Dir(d) {
+			if d == l.o.Root || d == filepath.Dir(d) {
 				break
 			}
 		}
@@ -275,18 +302,10 @@ func Flush(ws []*Write, parallel int) error {
 	seen := make(map[*Log]int, len(ws))
 	for i := 0; i < len(ws); {
 		w := ws[i]
-		if n := together(ws[i:]); n > 0 {
-			i += n
-		} else {
-			i++
-			w.flushed = true
-			if w.Do() != nil {
-				continue
-			}
-		}
-		if _, ok := seen[w.l]; !ok {
+		i += writeNext(ws[i:])
+		if _, ok := seen[w.l]; !ok && w.err == nil {
 			seen[w.l] = len(logs)
-			logs = append(logs, logSync{l: w.l})
+			logs = append(logs, logSync{l: w.l, awaited: true})
 		}
 	}
 	commitLogs(logs, seen, ws, parallel)
@@ -300,6 +319,18 @@ func Flush(ws []*Write, parallel int) error {
 		}
 	}
 	return first
+}
+
+// writeNext does the first of some writes, with those that the same call can do, and returns their number.
+func writeNext(ws []*Write) int {
+	w := ws[0]
+	defer w.l.beginWait().End()
+	if n := together(ws); n > 0 {
+		return n
+	}
+	w.flushed = true
+	_ = w.Do() // it keeps its outcome
+	return 1
 }
 
 // atOnce does n things on a few goroutines and waits for them.

@@ -56,15 +56,15 @@ func (v *volume) sync(round uint64) error {
 // UseVolume lets files on v be closed before they are flushed. Call it before any log is opened; Close closes v.
 func (h *Handles) UseVolume(v vfs.Volume) { h.volume.fs = v }
 
-// ManyLogs is from how many logs on one round is less work than a flush of each file and its directories.
-const ManyLogs = 128
-
-// ExpectFlushes says that so many logs are about to be flushed, for which no request waits.
-func (h *Handles) ExpectFlushes(logs int) {
-	if v := &h.volume; logs >= ManyLogs && v.fs != nil {
+// ExpectFlushes says that so many files and directories of logs are about to be flushed. If they are many, a round does that for all.
+func (h *Handles) ExpectFlushes(flushes int) {
+	if v := &h.volume; flushes >= vfs.ManyFlushes && v.fs != nil {
 		_ = v.sync(v.next()) // the logs that it concerns hear of a failure when they are flushed
 	}
 }
+
+// FlushedInherited reports whether a round has made durable what earlier processes have left in a directory.
+func (h *Handles) FlushedInherited(dir string) bool { return h.volume.past(1) && h.volume.fs.Has(dir) }
 
 // limitPinnedFiles is called before l has unflushed bytes in one more file.
 func (h *Handles) limitPinnedFiles(l *Log) {

@@ -136,7 +136,7 @@ func TestRoundFails(t *testing.T) {
 func TestManyFlushesAreOneRound(t *testing.T) {
 	n := newCrowdedNode(t)
 	open := n.logs[1:3]
-	for _, expected := range []int{ManyLogs - 1, ManyLogs} {
+	for _, expected := range []int{vfs.ManyFlushes - 1, vfs.ManyFlushes} {
 		n.write(open...)
 		open[0].o.Handles.ExpectFlushes(expected)
 		n.flush(open...)
@@ -146,7 +146,7 @@ func TestManyFlushesAreOneRound(t *testing.T) {
 
 // manyCheckpoints are enough to share rounds, for directories that exist.
 func (n *crowdedNode) manyCheckpoints(index uint64) []Checkpoint {
-	cs := make([]Checkpoint, ManyLogs)
+	cs := make([]Checkpoint, vfs.ManyFlushes)
 	for i := range cs {
 		cs[i] = Checkpoint{Dir: fmt.Sprint("node/", i), Group: uint64(i), Index: index, Body: fmt.Append(nil, i, index)}
 		if err := n.mem.MkdirAll(cs[i].Dir); err != nil {

@@ -111,6 +111,7 @@ func (f *Fleet) Try(i int, changes ...func(*server.Config)) error {
 	}
 	p := &simprocess.Process{Network: f.Net, Host: HostOf(i)}
 	m := machine.Machine{FS: f.mount(i, p), Clients: f.Listen(i, 8090), Dial: f.peerDialer(i, p), BootID: "boot", Skew: f.Skew[i]}
+	m.JournalBytes = 256 << 10
 	m.DialIssuer = p.Dial
 	if cfg.Cluster.Enabled {
 		m.Peers = f.Listen(i, 18090)

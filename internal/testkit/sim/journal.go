@@ -19,7 +19,7 @@ func hasJournal(seed uint64) bool { return seed%10 == 7 }
 // withJournal configures a node's host for its run.
 func (n *node) withJournal(cfg replica.Config) replica.Config {
 	if n.w.journaled {
-		cfg.JournalAllowed, cfg.JournalBytes = func() bool { return true }, journalBytes
+		cfg.JournalBytes = journalBytes
 	}
 	return cfg
 }
