@@ -48,8 +48,9 @@
 // # Prepared clusters
 //
 // [Nodes] has three founders whose leaders stay where the test puts them; its machines are 0 to 2. [FailoverRig] measures how long a
-// steady load stalls during a fault. [BadDiskRig] has slow disks, [FarTopic] a node without a replica, [Tenants] two users, and
-// [StoreFixture] an object store. [MirrorFixture] mirrors another cluster. The function [Start] runs one node on a real port and disk.
+// steady load stalls during a fault. [BadDiskRig] has slow disks, [PowerRig] power failures, [FarTopic] a node without a replica,
+// [Tenants] two users, and [StoreFixture] an object store. [MirrorFixture] mirrors another cluster. The function [Start] runs one node on a
+// real port and disk.
 //
 // A helper belongs here only if two suites use it.
 package fleet

@@ -69,3 +69,31 @@ func TestForgottenProducerDoesNotOvertakeItsRefusedBatch(t *testing.T) {
 		k.Want("its successor again", c.Produce(request(0, 2, 1)), nil)
 	})
 }
+
+func TestIdempotentProducerContinuesAfterAPowerFailure(t *testing.T) {
+	t.Parallel()
+	fleet.RunPowerRig(t, func(t *testing.T, r *fleet.PowerRig) {
+		k := r.Kafka
+		id := k.At(k.Seed).Call(&kmsg.InitProducerIDRequest{Version: 5, ProducerID: -1, ProducerEpoch: -1}).(*kmsg.InitProducerIDResponse)
+		k.Want("InitProducerId", id.ErrorCode, nil)
+		produce := func(sequence int32, value string, want int64) {
+			t.Helper()
+			batch := kmsg.ProduceRequestTopicPartition{Records: fleet.OneRecordBatch(0, id.ProducerID, id.ProducerEpoch, sequence, value)}
+			req := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{
+				{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{batch}},
+			}}
+			got := fleet.Routed(k, k.Leader("t", 0), req, fleet.ProduceCode).Topics[0].Partitions[0]
+			if got.ErrorCode != 0 || got.BaseOffset != want {
+				t.Fatalf("%s: offset %d and error %v, want offset %d", value, got.BaseOffset, kerr.ErrorForCode(got.ErrorCode), want)
+			}
+		}
+		produce(0, "a", 0)
+		produce(1, "b", 1)
+		r.FailPower()
+		produce(1, "b", 1) // as if the reply had been lost
+		produce(2, "c", 2+partition.MinGap)
+		produce(1, "b", 1)
+		produce(2, "c", 2+partition.MinGap)
+		k.WantCommitted("t", 0, "a", "b", "c")
+	})
+}

@@ -2,11 +2,13 @@ package protocol
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
@@ -198,5 +200,78 @@ func TestLagBehindAnOpenTransaction(t *testing.T) {
 		if got := activity.Streams[0].Topics[0].Messages; got != 6 {
 			t.Errorf("the topic has %d records", got)
 		}
+	})
+}
+
+func TestChangesOfGroupsSurviveAPowerFailure(t *testing.T) {
+	t.Parallel()
+	commit := func(ctx context.Context, admin *kadm.Client, group string, offset int64) error {
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, offset, -1)
+		return admin.CommitAllOffsets(ctx, group, offsets)
+	}
+	for name, test := range map[string]struct {
+		change func(context.Context, *fleet.PowerRig, *kadm.Client) error
+		want   int64
+	}{
+		"commit": {want: 2, change: func(ctx context.Context, _ *fleet.PowerRig, admin *kadm.Client) error {
+			return commit(ctx, admin, "g", 2)
+		}},
+		"reset": {want: 0, change: func(ctx context.Context, r *fleet.PowerRig, _ *kadm.Client) error {
+			return fleet.ErrorOf(r.Connect(1).SeekKafkaGroup(ctx, wire.SeekKafkaGroup{Name: "g", To: wire.SeekStart}))
+		}},
+		"deletion of an offset": {want: -1, change: func(ctx context.Context, _ *fleet.PowerRig, admin *kadm.Client) error {
+			deleted, err := admin.DeleteOffsets(ctx, "g", kadm.TopicsSet{"t": {0: {}}})
+			return errors.Join(err, deleted.Error())
+		}},
+		"deletion of the group": {want: -1, change: func(ctx context.Context, _ *fleet.PowerRig, admin *kadm.Client) error {
+			return fleet.ErrorOf(admin.DeleteGroup(ctx, "g"))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fleet.RunPowerRig(t, func(t *testing.T, r *fleet.PowerRig) {
+				admin := kadm.NewClient(r.KafkaClient(1))
+				defer admin.Close()
+				r.ProduceJobs(0, "a", "b", "c")
+				if err := commit(t.Context(), admin, "g", 1); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute) // the first commit reaches the disks in any case
+				if err := test.change(t.Context(), r, admin); err != nil {
+					t.Fatal(err)
+				}
+				r.FailPower()
+				reader := fleet.RawProducer{RawKafka: r.Kafka, Topic: "t"}
+				reader.WantOffset("g", test.want)
+			})
+		})
+	}
+}
+
+// One group continues where it has committed. The other is new, and so is its coordinator.
+func TestGroupsConsumeAfterAPowerFailure(t *testing.T) {
+	t.Parallel()
+	fleet.RunPowerRig(t, func(t *testing.T, r *fleet.PowerRig) {
+		consume := func(group string, want ...string) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			member := r.KafkaClient(1, kgo.ConsumerGroup(group), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+			defer member.Close()
+			var got []string
+			for len(got) < len(want) && ctx.Err() == nil {
+				member.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+			}
+			if err := member.CommitUncommittedOffsets(ctx); err != nil || !slices.Equal(got, want) {
+				t.Fatalf("%s has read %q, want %q; its commit: %v", group, got, want, err)
+			}
+		}
+		r.ProduceJobs(0, "before")
+		consume("old", "before")
+		r.FailPower()
+		r.ProduceJobs(0, "after")
+		consume("old", "after")
+		consume("new", "before", "after")
 	})
 }

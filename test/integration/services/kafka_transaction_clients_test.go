@@ -111,3 +111,36 @@ func TestFranzGoProcessesExactlyOnce(t *testing.T) {
 		})
 	}
 }
+
+// The power fails in the middle of the second transaction.
+func TestFranzGoTransactionSpansAPowerFailure(t *testing.T) {
+	t.Parallel()
+	for name, versions := range map[string]*kversion.Versions{"version 1": kversion.V3_6_0(), "version 2": kversion.Stable()} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fleet.RunPowerRig(t, func(t *testing.T, r *fleet.PowerRig) {
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+				defer cancel()
+				check := func(err error) {
+					t.Helper()
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				c := r.KafkaClient(1, kgo.MaxVersions(versions), kgo.TransactionalID("a"), kgo.DefaultProduceTopic("t"),
+					kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+				defer c.Close()
+				for i := range 3 {
+					check(c.BeginTransaction())
+					check(c.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(i, "a"))).FirstErr())
+					if i == 1 {
+						r.FailPower()
+					}
+					check(c.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(i, "b"))).FirstErr())
+					check(c.EndTransaction(ctx, kgo.TryCommit))
+				}
+				r.Kafka.WantCommitted("t", 0, "0a", "0b", "1a", "1b", "2a", "2b")
+			})
+		})
+	}
+}

@@ -310,3 +310,52 @@ func TestKafkaProducerUsesUpItsEpochs(t *testing.T) {
 		k.WantCommitted("t", 0, "a", "b")
 	})
 }
+
+func TestFencedProducerStaysFencedAfterAPowerFailure(t *testing.T) {
+	t.Parallel()
+	fleet.RunPowerRig(t, func(_ *testing.T, r *fleet.PowerRig) {
+		k := r.Kafka
+		replaced := k.Producer("a")
+		time.Sleep(time.Minute) // its epoch reaches the disks in any case
+		successor := k.Producer("a")
+		r.FailPower()
+		k.Want("the replaced instance adds", replaced.Add(3, 0), kerr.ProducerFenced)
+		k.Want("the replaced instance produces", replaced.Produce(12, 0, 0, "replaced"), kerr.InvalidProducerEpoch)
+		k.Want("the replaced instance commits", replaced.Commit(5), kerr.ProducerFenced)
+		k.Want("the successor produces", successor.Produce(12, 0, 0, "successor"), nil)
+		k.Want("the successor commits", successor.Commit(5), nil)
+		k.WantCommitted("t", 0, "successor")
+	})
+}
+
+// One transaction has just been committed, one is open and continues, and one has lost its producer.
+func TestTransactionsContinueAfterAPowerFailure(t *testing.T) {
+	t.Parallel()
+	fleet.RunPowerRig(t, func(_ *testing.T, r *fleet.PowerRig) {
+		k := r.Kafka
+		abandoned := k.Producer("abandoned")
+		k.Want("produce", abandoned.Produce(12, 2, 0, "abandoned"), nil)
+		open := k.Producer("open")
+		k.Want("produce", open.Produce(12, 1, 0, "before"), nil)
+		k.Want("offset", open.SendOffset(5, "pending", 7), nil)
+		committed := k.Producer("committed")
+		k.Want("produce", committed.Produce(12, 0, 0, "committed"), nil)
+		k.Want("offset", committed.SendOffset(5, "stored", 5), nil)
+		k.Want("commit", committed.Commit(5), nil)
+		r.FailPower()
+
+		k.WantCommitted("t", 0, "committed")
+		committed.WantOffset("stored", 5)
+
+		k.Want("the repeated batch", open.Produce(12, 1, 0, "before"), nil)
+		k.Want("the next batch", open.Produce(12, 1, 1, "after"), nil)
+		k.Want("commit", open.Commit(5), nil)
+		k.WantCommitted("t", 1, "before", "after")
+		open.WantOffset("pending", 7)
+
+		k.Want("the next transaction", committed.Produce(12, 2, 0, "next"), nil)
+		k.Want("commit", committed.Commit(5), nil)
+		time.Sleep(time.Minute) // the timeout of the abandoned transaction
+		k.WantCommitted("t", 2, "next")
+	})
+}

@@ -2,6 +2,7 @@ package services
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -65,4 +66,41 @@ func TestPlannedMovesKeepQueueLocks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestQueueProgressSurvivesAPowerFailure(t *testing.T) {
+	t.Parallel()
+	fleet.RunPowerRig(t, func(t *testing.T, r *fleet.PowerRig) {
+		c := r.Connect(1)
+		if err := c.CreateQueue(t.Context(), "kafka", "t", "q", client.QueueConfig{}); err != nil {
+			t.Fatal(err)
+		}
+		q := c.Queue("kafka", "t", "q")
+		work := func(want ...string) {
+			t.Helper()
+			var got []string
+			for range want {
+				jobs, err := q.Receive(t.Context(), 1, time.Minute)
+				if len(jobs) != 1 {
+					t.Fatalf("no job after %q: %v", got, err)
+				}
+				got = append(got, string(jobs[0].Payload))
+				if err := q.Acknowledge(t.Context(), jobs[0].Accept()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Fatalf("received %q, want %q", got, want)
+			}
+		}
+		r.ProduceJobs(0, "a", "b", "c")
+		time.Sleep(time.Minute) // the jobs reach the disks in any case
+		work("a", "b")
+		r.FailPower()
+		r.ProduceJobs(0, "d")
+		work("c", "d")
+		if jobs, err := q.Receive(t.Context(), 1, 2*time.Minute); len(jobs) > 0 || err != nil {
+			t.Errorf("%d jobs were delivered again: %v", len(jobs), err)
+		}
+	})
 }

@@ -403,3 +403,19 @@ func TestRegistryReportsItsProblems(t *testing.T) {
 		f.Await("the full disk", func() bool { return strings.Contains(r.call("GET /status"), `"writable":false,"reason":"a disk`) })
 	}, fleet.WithAllProtocols, fleet.WithKafka)
 }
+
+func TestRegistryContinuesAfterAPowerFailure(t *testing.T) {
+	t.Parallel()
+	fleet.RunPowerRig(t, func(_ *testing.T, rig *fleet.PowerRig) {
+		r := registryOn(rig.Fleet, 1)
+		r.run(`
+			POST /subjects/kept/versions {INT} => …"version":1,"id":1,…
+			POST /subjects/deleted/versions {STRING} => …"version":1,"id":2,…
+			DELETE /subjects/deleted => [1]`)
+		rig.FailPower()
+		r.run(`
+			POST /subjects/kept/versions {LONG} => …"version":2,"id":3,…
+			GET /subjects => ["kept"]
+			GET /subjects/kept/versions/1 => …"id":1,…INT…`)
+	}, withRegistry)
+}
