@@ -26,8 +26,6 @@ const (
 	fourthRelease = "163dc45e"
 	// fifthRelease delays no records, prunes no backups, and restores no single topic.
 	fifthRelease = "7aa29869"
-	// previousRelease is 0.7.0, the only one from which a running cluster can be upgraded.
-	previousRelease = "db26d107"
 )
 
 var record = flag.String("record", "", "record this checkout as the release with the given commit")

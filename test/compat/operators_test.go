@@ -25,7 +25,7 @@ func TestRollingUpgradeServesOperators(t *testing.T) {
 	}
 	current, err := harness.Binary("")
 	must(t, err)
-	t.Setenv(harness.BinaryVariable, releasedBinary(t, previousRelease))
+	t.Setenv(harness.BinaryVariable, harness.PreviousBinary(t))
 	source, profiles := startSite(t, t.TempDir(), "source", map[string]string{}, nil), t.TempDir()
 	writeFile(t, filepath.Join(profiles, "source.toml"), fmt.Appendf(nil, "hosts = [%q]\n", source.address()))
 	c := harness.New(t, harness.Options{

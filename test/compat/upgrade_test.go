@@ -4,11 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +25,7 @@ func TestRollingUpgrade(t *testing.T) {
 	current, err := harness.Binary("")
 	must(t, err)
 	nodes := *upgradeNodes
-	released := releasedBinary(t, previousRelease)
+	released := harness.PreviousBinary(t)
 	t.Setenv(harness.BinaryVariable, released)
 	settings := encryption()
 	if nodes > 3 { // each step needs a replica on the node that it stops
@@ -41,7 +36,7 @@ func TestRollingUpgrade(t *testing.T) {
 	must(t, c.Topic(bounded(t), "orders", "events", upgradePartitions))
 	var before int
 	harness.Eventually(t, harness.Patience, "the release's cluster version", func(context.Context) error {
-		if before = clusterVersion(c); before == 0 {
+		if before = c.LoggedVersion(); before == 0 {
 			return harness.ErrNotYet
 		}
 		return nil
@@ -69,7 +64,7 @@ func TestRollingUpgrade(t *testing.T) {
 		n := c.Node(step.node)
 		must(t, n.Stop(bounded(t)))
 		load.MustFlow(t, harness.Patience, 500)
-		if got := clusterVersion(c); got != before {
+		if got := c.LoggedVersion(); got != before {
 			t.Fatalf("step %d: the cluster version rose from %d to %d before all nodes were upgraded", i, before, got)
 		}
 		t.Setenv(harness.BinaryVariable, step.binary)
@@ -78,7 +73,7 @@ func TestRollingUpgrade(t *testing.T) {
 		checkJob()
 	}
 	harness.Eventually(t, harness.Patience, "the new cluster version", func(context.Context) error {
-		if got := clusterVersion(c); got != int(metadata.Newest) {
+		if got := c.LoggedVersion(); got != int(metadata.Newest) {
 			return fmt.Errorf("it is %d", got)
 		}
 		return nil
@@ -137,38 +132,4 @@ func checkNothingMoves(t *testing.T, c *harness.Cluster, nodes int) {
 			t.Fatalf("every node should have kept every partition: %+v", placement)
 		}
 	}
-}
-
-// versionLine is what the metadata leader logs when it has raised the cluster version.
-var versionLine = regexp.MustCompile(`(?m)level=INFO msg="[^"]*version[^"]*" version=(\d+)$`)
-
-// clusterVersion is the highest version that a node has logged, 0 before the first.
-func clusterVersion(c *harness.Cluster) (highest int) {
-	for _, n := range c.Nodes() {
-		for _, match := range versionLine.FindAllStringSubmatch(n.Log(), -1) {
-			version, _ := strconv.Atoi(match[1]) // digits only
-			highest = max(highest, version)
-		}
-	}
-	return highest
-}
-
-// releasedBinary builds a commit from the git history, unless the environment names its binary.
-func releasedBinary(t *testing.T, commit string) string {
-	variable := harness.BinaryVariable + "_" + commit
-	if path := os.Getenv(variable); path != "" {
-		return path
-	}
-	dir := t.TempDir()
-	archive, binary := filepath.Join(dir, "source.tar"), filepath.Join(dir, "whippet")
-	for _, args := range [][]string{
-		{"git", "-C", root, "archive", "--output", archive, commit},
-		{"tar", "-C", dir, "-xf", archive},
-		{"go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-o", binary, "./cmd/whippet"},
-	} {
-		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%q: %v\n%s\nWithout the git history, set %s to the absolute path of that commit's binary.", args, err, out, variable)
-		}
-	}
-	return binary
 }
