@@ -32,9 +32,11 @@ type consumer struct {
 
 func (l *load) consumers() []consumer {
 	all := []consumer{
-		l.franzConsumer("events"), l.franzConsumer("events-persisted"), l.franzConsumer("archive"),
-		l.goConsumer("events"), l.queueWorker("jobs"), l.queueWorker("jobs-persisted"),
+		l.franzConsumer("events"), l.franzConsumer("archive"), l.goConsumer("events"), l.queueWorker("jobs"),
 		l.iggyConsumer("iggy-0.11", *python), l.iggyConsumer("iggy-0.12", *python012),
+	}
+	if l.ledgers["events-cached"] != nil {
+		all = append(all, l.franzConsumer("events-cached"), l.goConsumer("events-cached"), l.queueWorker("jobs-cached"))
 	}
 	state := l.t.TempDir()
 	for _, kind := range []string{"librdkafka", "librdkafka-explicit", "librdkafka-own-offsets", "aiokafka", "kafka-python"} {

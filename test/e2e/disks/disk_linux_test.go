@@ -85,9 +85,8 @@ func (d *disk) shutDown() {
 	must(d.t, unix.IoctlSetPointerInt(int(dir.Fd()), shutdownRequest, withoutFlush))
 }
 
-// writeBack does what the kernel may do at any moment. It writes ranges of a share of the files, and all of those below the directory
-// named whole, and commits the file system's journal.
-func (d *disk) writeBack(rng *rand.Rand, share float64, whole string) {
+// writeBack does what the kernel may do at any moment. It writes ranges of a share of the files, and commits the file system's journal.
+func (d *disk) writeBack(rng *rand.Rand, share float64) {
 	const writeAndWait = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
 	must(d.t, filepath.WalkDir(d.path, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
@@ -98,10 +97,7 @@ func (d *disk) writeBack(rng *rand.Rand, share float64, whole string) {
 			return err
 		}
 		defer file.Close()
-		switch {
-		case strings.Contains(path, "/"+whole+"/"):
-			return file.Sync()
-		case rng.Float64() < share:
+		if rng.Float64() < share {
 			return unix.SyncFileRange(int(file.Fd()), rng.Int64N(2)*rng.Int64N(1<<16), rng.Int64N(3)*4096, writeAndWait)
 		}
 		return nil

@@ -7,9 +7,11 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/state/partition"
 )
 
-// unflushedFor is how long a default topic's records may stay in the page cache, with some slack for a busy machine.
+// unflushedFor is how long the records of a topic with write.caching may stay in the page cache, with slack for a busy machine.
 const unflushedFor = 35 * time.Second
 
 // unknownOffset is that of a record whose producer is not told one.
@@ -31,7 +33,7 @@ type acknowledgement struct {
 // risk is a period whose acknowledged records a fault may have taken.
 type risk struct {
 	from, to time.Time
-	flushed  bool // also those of persisted topics
+	flushed  bool // also those of default topics, and the commits of groups
 }
 
 // ledger has what the clients of one topic were told. A record is known by its name, with which its value begins.
@@ -45,7 +47,7 @@ type ledger struct {
 	aborted      map[string]bool
 	names        map[position]string
 	reused       bool                       // only the first reuse of an offset is reported
-	rewound      bool                       // offsets may be used again, so consumers may skip records
+	refusals     int                        // how often a partition has refused the next sequence number of the producer
 	received     map[string]map[string]bool // by consumer
 	lost         []string                   // within the guarantees
 }
@@ -60,7 +62,7 @@ func newLedger(t *testing.T, of topic) *ledger {
 // locate requires l.mu.
 func (l *ledger) locate(name string, at position) {
 	other, used := l.names[at]
-	if used && other != name && !l.reused && !l.rewound {
+	if used && other != name && !l.reused {
 		l.reused = true
 		l.t.Errorf("%s/%d: offset %d has named both %s and %s", l.topic.name, at.partition, at.offset, other, name)
 	}
@@ -80,10 +82,10 @@ func (l *ledger) commit(name string, at position, written time.Time) {
 	l.total++
 }
 
-func (l *ledger) rewind() {
+func (l *ledger) noteRefusedSequence(string, int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rewound = true
+	l.refusals++
 }
 
 func (l *ledger) abort(name string) {
@@ -119,6 +121,9 @@ type storedRecord struct {
 func (l *ledger) compare(stored []storedRecord, began time.Time, risks []risk) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.refusals > 0 && !slices.ContainsFunc(risks, func(r risk) bool { return r.flushed || l.topic.cached }) {
+		l.t.Errorf("%s: the producer was told %d times that its records are lost", l.topic.name, l.refusals)
+	}
 	found := map[string]position{}
 	first := map[int32]int64{}
 	for _, r := range slices.Backward(stored) {
@@ -143,12 +148,33 @@ func (l *ledger) compare(stored []storedRecord, began time.Time, risks []risk) {
 		case kept:
 			continue
 		case l.topic.trimmed && a.offset < first[a.partition]:
-		case slices.ContainsFunc(risks, func(r risk) bool { return r.covers(a.written, l.topic.persisted) }):
+		case slices.ContainsFunc(risks, func(r risk) bool { return r.covers(a.written, l.topic.cached) }):
 			l.lost = append(l.lost, name)
 		default:
 			l.t.Errorf("%s: %s is lost; it was acknowledged at %v, %v ago", l.topic.name, name, a.position, time.Since(a.at))
 		}
 		delete(l.acknowledged, name)
+	}
+}
+
+// checkGaps allows a partition to skip offsets only in one wide gap for each power failure.
+func (l *ledger) checkGaps(stored []storedRecord, cuts int) {
+	if l.topic.compacted || l.topic.transactional { // removed records, aborted ones and markers have offsets too
+		return
+	}
+	last := map[int32]int64{}
+	gaps := map[int32]int{}
+	for _, r := range stored {
+		previous, follows := last[r.partition]
+		last[r.partition] = r.offset
+		if !follows || r.offset == previous+1 {
+			continue
+		}
+		gaps[r.partition]++
+		if r.offset-previous <= partition.MinGap || gaps[r.partition] > cuts {
+			l.t.Errorf("%s/%d: offset %d follows %d, as gap %d after %d power failures",
+				l.topic.name, r.partition, r.offset, previous, gaps[r.partition], cuts)
+		}
 	}
 }
 
@@ -168,12 +194,12 @@ func (l *ledger) losses() (lost, read int) {
 	return len(l.lost), read
 }
 
-func (r risk) covers(acknowledged time.Time, persisted bool) bool {
+func (r risk) covers(acknowledged time.Time, cached bool) bool {
 	from := r.from
-	if !persisted {
+	if cached {
 		from = from.Add(-unflushedFor)
 	}
-	return (r.flushed || !persisted) && !acknowledged.Before(from) && !acknowledged.After(r.to)
+	return (r.flushed || cached) && !acknowledged.Before(from) && !acknowledged.After(r.to)
 }
 
 // missedBy returns an error if a consumer has not received all stored records.
@@ -181,7 +207,7 @@ func (l *ledger) missedBy(consumer string, stored []storedRecord) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	missed := slices.DeleteFunc(slices.Clone(stored), func(r storedRecord) bool { return l.received[consumer][r.name] })
-	if len(missed) == 0 || l.rewound {
+	if len(missed) == 0 {
 		return nil
 	}
 	return fmt.Errorf("%s has missed %d of the %d records of %s, such as %v", consumer, len(missed), len(stored), l.topic.name, missed[0])

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -26,21 +27,26 @@ type load struct {
 	admin   *kadm.Client
 	ledgers map[string]*ledger // by topic
 	readers []consumer
+	commits commitLedger
 	risks   []risk
+	cuts    int // power failures so far
 
 	producing     sync.RWMutex // each send of a producer in this process holds it for reading
 	stopConsumers func()
 }
 
-func startLoad(t *testing.T, s *site) *load {
+func startLoad(t *testing.T, s *site, mode caching) *load {
 	l := &load{t: t, site: s, ledgers: map[string]*ledger{}}
 	l.client, _ = s.Client(t, 0)
 	l.admin = kadm.NewClient(l.kafkaClient())
 	t.Cleanup(l.admin.Close)
-	for _, topic := range topics() {
+	for _, topic := range topics(mode) {
 		l.createTopic(topic)
 	}
-	for _, topic := range []string{"jobs", "jobs-persisted"} {
+	for topic := range l.ledgers {
+		if !strings.HasPrefix(topic, "jobs") {
+			continue
+		}
 		config := client.QueueConfig{LockDuration: 5 * time.Second, Configs: map[string]string{wire.QueueStart: "earliest"}}
 		must(t, l.client.CreateQueue(t.Context(), stream, topic, queueName, config))
 	}
@@ -53,6 +59,7 @@ func startLoad(t *testing.T, s *site) *load {
 	for _, book := range l.ledgers {
 		producers.Go(func() { book.topic.produce(l, t.Context(), book) })
 	}
+	producers.Go(func() { l.commitNumbers(t.Context()) })
 	l.startConsumers()
 	t.Cleanup(func() { l.stopConsumers() })
 	return l
@@ -135,7 +142,9 @@ func (l *load) check() {
 		began := time.Now()
 		stored[name] = l.readAll(book.topic)
 		book.compare(stored[name], began, l.risks)
+		book.checkGaps(stored[name], l.cuts)
 	}
+	l.checkCommits()
 	err := harness.Until(l.t.Context(), 2*harness.Patience, "the consumers", func(context.Context) (missed error) {
 		for _, c := range l.readers {
 			missed = errors.Join(missed, l.ledgers[c.topic].missedBy(c.name, stored[c.topic]))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/testseed"
 	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
@@ -25,28 +26,32 @@ var (
 	rounds    = flag.Int("rounds", 3, "power failures in each test")
 )
 
-// fault damages a site, and returns the machines that are down.
+// fault damages a site, and returns the machines that are to be started.
 type fault struct {
-	name   string
-	nodes  int
-	inject func(*load) []*machine
+	name    string
+	nodes   int
+	inject  func(*load) []*machine
+	caching caching
 }
 
 var faults = []fault{
-	{"single", 1, func(l *load) []*machine { return l.cutPower(l.site.machines) }},
-	{"one", 3, func(l *load) []*machine { return l.cutPower(l.site.pick(1)) }},
-	{"two", 3, func(l *load) []*machine { return l.cutPower(l.site.pick(2)) }},
-	{"all", 3, func(l *load) []*machine { return l.cutPower(l.site.machines) }},
-	{"again", 3, cutDuringRecovery},
-	{"replaced", 3, cutAndReplaceOne},
-	{"stopping", 3, cutDuringShutdown},
-	{"snapshots", 3, restoreSnapshots},
+	{"single", 1, cutAll, someCache},
+	{"one", 3, func(l *load) []*machine { return l.cutPower(l.site.pick(1)) }, someCache},
+	{"two", 3, func(l *load) []*machine { return l.cutPower(l.site.pick(2)) }, someCache},
+	{"all", 3, cutAll, someCache},
+	{"majority", 3, cutAndReturnTwo, noneCache}, // a topic that caches writes waits for the last node
+	{"caching", 3, cutAll, allCache},
+	{"again", 3, cutDuringRecovery, someCache},
+	{"replaced", 3, cutAndReplaceOne, someCache},
+	{"stopping", 3, cutDuringShutdown, someCache},
+	{"snapshots", 3, restoreSnapshots, someCache},
 }
 
 // cutPower tells the ledgers what may be lost.
 func (l *load) cutPower(machines []*machine) []*machine {
 	began := time.Now()
 	l.site.cutPower(machines)
+	l.cuts++
 	if 2*len(machines) > len(l.site.machines) {
 		l.risks = append(l.risks, risk{from: began, to: time.Now().Add(time.Second)}) // a reply may be on its way
 	}
@@ -56,6 +61,16 @@ func (l *load) cutPower(machines []*machine) []*machine {
 // awaitRandomMoment chooses when a fault strikes.
 func (l *load) awaitRandomMoment(within time.Duration) {
 	<-time.After(time.Duration(l.site.rng.Int64N(int64(within))))
+}
+
+func cutAll(l *load) []*machine { return l.cutPower(l.site.machines) }
+
+// cutAndReturnTwo starts the first node in any case, because Iggy's clients know no other.
+func cutAndReturnTwo(l *load) []*machine {
+	down := cutAll(l)
+	second := 1 + l.site.rng.IntN(2)
+	l.site.absent = down[3-second]
+	return []*machine{down[0], down[second]}
 }
 
 func cutDuringRecovery(l *load) []*machine {
@@ -84,8 +99,7 @@ func cutDuringShutdown(l *load) []*machine {
 	return l.cutPower(l.site.machines)
 }
 
-// restoreSnapshots copies the disks seconds apart, and restores those copies. The nodes cannot tell that from a power failure, which takes
-// nothing from a persisted topic, so such a topic uses its lost offsets again.
+// restoreSnapshots copies the disks seconds apart, and restores those copies. The nodes cannot tell that from a power failure.
 func restoreSnapshots(l *load) []*machine {
 	began := time.Now()
 	for _, m := range l.site.machines {
@@ -98,11 +112,6 @@ func restoreSnapshots(l *load) []*machine {
 		m.disk.unmount()
 		must(l.t, os.Rename(m.disk.image+".snapshot", m.disk.image))
 		m.disk.mount()
-	}
-	for _, book := range l.ledgers {
-		if book.topic.persisted {
-			book.rewind()
-		}
 	}
 	return down
 }
@@ -164,7 +173,7 @@ func TestPowerFailures(t *testing.T) {
 		for _, f := range faults {
 			t.Run(format+"/"+f.name, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-				l := startLoad(t, startSite(t, rng, format, f.nodes))
+				l := startLoad(t, startSite(t, rng, format, f.nodes), f.caching)
 				defer l.logLosses()
 				l.awaitRecords(50)
 				l.check()
@@ -174,6 +183,39 @@ func TestPowerFailures(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A cluster of the previous release caches the writes of its default topics. The power fails as soon as its upgrade is complete.
+func TestPowerFailureAfterAnUpgrade(t *testing.T) {
+	if *python == "" {
+		t.Skip(`"make test-disks" runs this test`)
+	}
+	current, err := harness.Binary("")
+	must(t, err)
+	t.Setenv(harness.BinaryVariable, harness.PreviousBinary(t))
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	l := startLoad(t, startSite(t, rng, "ext4", 3), noneCache)
+	l.awaitRecords(50)
+	l.check()
+	t.Setenv(harness.BinaryVariable, current)
+	for _, m := range l.site.machines {
+		l.awaitRecords(50)
+		must(t, m.Stop(t.Context()))
+		must(t, m.Start())
+		l.site.awaitReady()
+	}
+	harness.Eventually(t, harness.Patience, "the new cluster version", func(context.Context) error {
+		if got := l.site.LoggedVersion(); got != int(metadata.Newest) {
+			return fmt.Errorf("it is %d", got)
+		}
+		return nil
+	})
+	l.site.start(cutAndReturnTwo(l))
+	l.site.awaitReady()
+	l.awaitRecords(50)
+	l.check()
+	l.site.returnAbsent()
+	l.check()
 }
 
 func (l *load) runRound(f fault, s schedule) {
@@ -191,6 +233,7 @@ func (l *load) runRound(f fault, s schedule) {
 	})
 	l.awaitRecords(50)
 	l.check()
+	l.site.returnAbsent()
 	if slices.ContainsFunc(l.site.machines, func(m *machine) bool { return !m.Running() }) {
 		l.t.Error("a node has ended")
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,19 +28,37 @@ type topic struct {
 	valueSize  int
 	produce    func(*load, context.Context, *ledger)
 
-	persisted  bool
-	compacted  bool
-	trimmed    bool // retention deletes its oldest records
-	duplicates bool // its producer is not idempotent
+	cached        bool // it has write.caching
+	compacted     bool
+	trimmed       bool // retention deletes its oldest records
+	duplicates    bool // its producer is not idempotent
+	transactional bool
 }
 
-func topics() []topic {
+// caching says which topics of a load have write.caching.
+type caching int
+
+const (
+	someCache caching = iota // three more topics beside the default ones
+	noneCache
+	allCache // so that each library's consumer reads records that are then lost
+)
+
+func (t topic) withCaching() topic {
+	configs := map[string]string{"write.caching": "true"}
+	maps.Copy(configs, t.configs)
+	t.configs = configs
+	t.cached = true
+	return t
+}
+
+func topics(mode caching) []topic {
 	const mebibyte = "1048576"
 	all := []topic{
 		{name: "events", partitions: 2, produce: (*load).produceRecords},
 		{name: "signals", partitions: 1, produce: (*load).produceWithIggyClient, duplicates: true},
 		{name: "jobs", partitions: 2, produce: (*load).produceMessages},
-		{name: "transfers", partitions: 2, produce: (*load).produceTransactions},
+		{name: "transfers", partitions: 2, produce: (*load).produceTransactions, transactional: true},
 		{name: "table", partitions: 1, produce: (*load).produceRecords, compacted: true, configs: map[string]string{
 			"cleanup.policy": "compact", "max.compaction.lag.ms": "2000",
 		}},
@@ -50,11 +69,17 @@ func topics() []topic {
 			"segment.bytes": mebibyte, "remote.storage.enable": "true", "local.retention.ms": "1000",
 		}},
 	}
-	for _, t := range []topic{all[0], all[2], all[3]} {
-		t.name += "-persisted"
-		t.persisted = true
-		t.configs = map[string]string{"flush.messages": "1"}
-		all = append(all, t)
+	switch mode {
+	case someCache:
+		for _, t := range []topic{all[0], all[2], all[3]} {
+			t.name += "-cached"
+			all = append(all, t.withCaching())
+		}
+	case allCache:
+		for i, t := range all {
+			all[i] = t.withCaching()
+		}
+	case noneCache:
 	}
 	return all
 }
@@ -99,7 +124,7 @@ var producerOptions = []kgo.Opt{
 
 // produceRecords writes with franz-go. In a compacted topic every tenth key is never written again, and only those records must stay.
 func (l *load) produceRecords(ctx context.Context, book *ledger) {
-	c := l.kafkaClient(producerOptions...)
+	c := l.kafkaClient(append([]kgo.Opt{kgo.ProducerOnDataLossDetected(book.noteRefusedSequence)}, producerOptions...)...)
 	defer c.Close()
 	t := book.topic
 	l.eachSend(ctx, func(number int) {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
@@ -32,6 +31,7 @@ type site struct {
 	t        *testing.T
 	rng      *rand.Rand
 	machines []*machine
+	absent   *machine // stays down until the end of the round; nil = none
 
 	writtenBack float64 // the share of the files of which a power failure spares a range
 }
@@ -86,10 +86,21 @@ func (s *site) start(machines []*machine) {
 
 func (s *site) awaitReady() {
 	for _, m := range s.machines {
+		if m == s.absent {
+			continue
+		}
 		harness.Eventually(s.t, 2*harness.Patience, m.Name+" to be ready", func(ctx context.Context) error {
 			_, err := m.Get(ctx, "/readyz")
 			return err
 		})
+	}
+}
+
+func (s *site) returnAbsent() {
+	if s.absent != nil {
+		must(s.t, s.absent.Start())
+		s.absent = nil
+		s.awaitReady()
 	}
 }
 
@@ -101,8 +112,7 @@ func (s *site) pick(count int) (picked []*machine) {
 	return picked
 }
 
-// cutPower stops the processes at once, before they can see an error, and boots the machines without starting their nodes. The groups'
-// commits reach the disks, so that they outlive the records.
+// cutPower stops the processes at once, before they can see an error, and boots the machines without starting their nodes.
 func (s *site) cutPower(machines []*machine) {
 	for _, m := range machines {
 		err := m.Pause()
@@ -111,7 +121,7 @@ func (s *site) cutPower(machines []*machine) {
 		}
 	}
 	for _, m := range machines {
-		m.disk.writeBack(s.rng, s.writtenBack, store.CoordinatorsDir)
+		m.disk.writeBack(s.rng, s.writtenBack)
 		m.disk.shutDown()
 	}
 	for _, m := range machines {

@@ -19,14 +19,14 @@ import (
 
 var (
 	minutes = flag.Int("minutes", 0, "the length of TestSoak")
-	release = flag.String("from", "", "the binary of an earlier release, from which TestSoak upgrades its nodes")
+	release = flag.String("from", "", "the binary of the previous release, from which TestSoak upgrades its nodes")
 )
 
-// soakFaults leaves out the restore of snapshots, after which the ledgers excuse consumers that skip records.
+// soakFaults leaves out the faults that need other topics, and the restore of snapshots, after which the ledgers excuse more.
 func soakFaults() []fault {
-	all := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.nodes != 3 || f.name == "snapshots" })
+	all := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.nodes != 3 || f.caching != someCache || f.name == "snapshots" })
 	for count := 1; count <= 3; count++ {
-		all = append(all, fault{fmt.Sprint("kill ", count), 3, func(l *load) []*machine { return l.kill(l.site.pick(count)) }})
+		all = append(all, fault{name: fmt.Sprint("kill ", count), inject: func(l *load) []*machine { return l.kill(l.site.pick(count)) }})
 	}
 	return all
 }
@@ -48,7 +48,11 @@ func TestSoak(t *testing.T) {
 	must(t, err)
 	t.Setenv(harness.BinaryVariable, *release)
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	s := soak{startLoad(t, startSite(t, rng, "ext4", 3)), current}
+	mode := someCache
+	if *release != "" {
+		mode = noneCache // that release lacks the config
+	}
+	s := soak{startLoad(t, startSite(t, rng, "ext4", 3), mode), current}
 	defer s.logLosses()
 	s.awaitRecords(50)
 	s.check()
@@ -69,16 +73,17 @@ type soak struct {
 	cli string // path
 }
 
-// upgrade restarts the nodes in turn, and kills each once while the cluster is in that state. Power failures come later, because earlier
-// releases can use lost offsets again.
+// upgrade restarts the nodes in turn, and kills each once while the cluster is in that state. Power failures come later, because the
+// previous release does not flush default topics.
 func (s soak) upgrade() {
 	keepRunning := schedules[len(schedules)-1]
 	for _, m := range s.site.machines {
-		s.runOutage(fault{"upgrade", 3, func(*load) []*machine {
+		s.runOutage(fault{name: "upgrade", inject: func(*load) []*machine {
 			must(s.t, m.Stop(s.t.Context()))
 			return []*machine{m}
 		}}, keepRunning)
-		s.runOutage(fault{"kill during the upgrade", 3, func(l *load) []*machine { return l.kill([]*machine{m}) }}, keepRunning)
+		kill := func(l *load) []*machine { return l.kill([]*machine{m}) }
+		s.runOutage(fault{name: "kill during the upgrade", inject: kill}, keepRunning)
 	}
 }
 
