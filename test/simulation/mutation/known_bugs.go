@@ -305,7 +305,7 @@ var knownBugs = []bug{
 	}},
 	// A replica gives up its unreadable files for a copy that a power failure can still destroy.
 	{"unflushed-copy", []edit{
-		{"internal/replica/recovery.go", "inquiryNonce && !g.cfg.Persisted", "inquiryNonce && !g.cfg.Persisted && !planted"},
+		{"internal/replica/recovery.go", "inquiryNonce && g.mayHaveCached()", "inquiryNonce && g.mayHaveCached() && !planted"},
 	}},
 	// A read error hides the intact records after a corrupt one, and they are truncated with it.
 	{"unreadable-rest-truncated", []edit{

@@ -88,7 +88,7 @@ var bugsOf030 = []bug{
 	}},
 	// After a clock that was ahead, a coordinator that loses its tail uses a transaction's number again.
 	{"transaction-number-reused", []edit{
-		{"internal/state/coordinator/number.go", "applied.Time() > now", "applied.Time() > now && !planted"},
+		{"internal/state/coordinator/number.go", "last.Time() > now", "last.Time() > now && !planted"},
 	}},
 
 	// Acknowledgements and offset commits use up the space that a deletion or a start needs.
