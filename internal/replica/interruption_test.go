@@ -83,7 +83,7 @@ func restartGroup(t *testing.T, g *Group) (*Group, *listMachine) {
 
 // startSole starts a group that has acknowledged the value 1, and has not flushed it.
 func startSole(t *testing.T, disk *brokenDisk) *Group {
-	h := openJournalHost(t, disk.mount(), testBoot, false)
+	h := openJournalHost(t, disk.mount(), testBoot)
 	g, err := h.StartGroup(t.Context(), groupConfig(PartitionGroup(1, 0), &listMachine{t: t}))
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func TestRestartAfterAStorageError(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			h := openJournalHost(t, disk.CrashClone(1), "the next", false)
+			h := openJournalHost(t, disk.CrashClone(1), "the next")
 			after := &listMachine{t: t}
 			_, err = h.StartGroup(t.Context(), groupConfig(g.ID(), after))
 			h.turns()
@@ -209,7 +209,7 @@ func TestReadErrorCutsNothingThatTheJournalHasRestored(t *testing.T) {
 	disk := &brokenDisk{Mem: vfs.NewMem(1), kinds: []vfs.OpKind{vfs.OpSync}}
 	h := openJournalHost(t, disk.mount(), testBoot)
 	h.startGroups()
-	h.write(22)
+	h.write(20)
 	g := h.groups[0]
 	disk.dir = g.cfg.Dir + "/"
 	disk.err = syscall.EIO
@@ -231,7 +231,7 @@ func TestReadErrorCutsNothingThatTheJournalHasRestored(t *testing.T) {
 	_, err = h.StartGroup(t.Context(), g.cfg)
 	h.turns()
 	got := h.machines[0].list()
-	if err != nil || !slices.Equal(got, upTo(22)) {
+	if err != nil || !slices.Equal(got, upTo(20)) {
 		t.Errorf("values %v, error %v", got, err)
 	}
 }
@@ -240,7 +240,7 @@ func TestRestartRestoresFromTheJournal(t *testing.T) {
 	disk := &brokenDisk{Mem: vfs.NewMem(1), kinds: []vfs.OpKind{vfs.OpSync}}
 	h := openJournalHost(t, disk.mount(), testBoot)
 	h.startGroups()
-	h.write(22)
+	h.write(20)
 	g := h.groups[0]
 	disk.dir = g.cfg.Dir + "/"
 	disk.err = syscall.EIO
@@ -250,10 +250,10 @@ func TestRestartRestoresFromTheJournal(t *testing.T) {
 	disk.err = nil
 	h.groups[0], h.machines[0] = restartGroup(t, g)
 	got := h.machines[0].list()
-	if !slices.Equal(got, upTo(22)) {
+	if !slices.Equal(got, upTo(20)) {
 		t.Fatalf("acknowledged values are lost: %v", got)
 	}
-	h.write(22)
+	h.write(20)
 	stats := h.journal.Stats()
 	if !stats.Active || stats.Failed {
 		t.Errorf("the journal has not resumed: %+v", stats)
@@ -262,7 +262,7 @@ func TestRestartRestoresFromTheJournal(t *testing.T) {
 	h.startGroups()
 	for i, m := range h.machines {
 		got := m.list()
-		if !slices.Equal(got, slices.Concat(upTo(22), upTo(22))) {
+		if !slices.Equal(got, slices.Concat(upTo(20), upTo(20))) {
 			t.Errorf("after a power failure, group %d has %v", i, got)
 		}
 	}
@@ -272,7 +272,7 @@ func TestRestartWithACorruptJournalIsSuspect(t *testing.T) {
 	disk := &brokenDisk{Mem: vfs.NewMem(1), kinds: []vfs.OpKind{vfs.OpSync}}
 	h := openJournalHost(t, disk.mount(), testBoot)
 	h.startGroups()
-	h.write(22)
+	h.write(20)
 	g := h.groups[0]
 	disk.dir = g.cfg.Dir + "/"
 	disk.err = syscall.EIO

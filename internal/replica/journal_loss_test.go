@@ -17,7 +17,7 @@ func TestFailedReplayRestoresOtherLogs(t *testing.T) {
 	fs := vfs.NewMem(1)
 	h := openJournalHost(t, fs, testBoot)
 	h.startGroups()
-	h.write(8)
+	h.write(6)
 	crashed, failing := fs.CrashClone(1), h.groups[0].cfg.Dir+"/"
 	cfg := testConfig(vfs.NewFaulty(crashed, func(op vfs.Op) error {
 		if op.Kind == vfs.OpWrite && strings.HasPrefix(op.Name, failing) {
@@ -40,7 +40,7 @@ func TestFailedReplayRestoresOtherLogs(t *testing.T) {
 		h.turns()
 	}
 	for i := 1; i < len(h.machines); i++ {
-		if got := h.machines[i].list(); !slices.Equal(got, upTo(8)) {
+		if got := h.machines[i].list(); !slices.Equal(got, upTo(6)) {
 			t.Errorf("group %d has %v", i, got)
 		}
 	}

@@ -66,7 +66,8 @@ func TestHungLeaderAbandonsItsWrites(t *testing.T) {
 	s := newStage(t, 3, id)
 	l := s.leader(id)
 	g := l.groups[id]
-	g.cfg.Persisted = true
+	g.SetPersisted(true)
+	s.settle()
 	resume := l.hangWriters()
 	defer resume()
 	c := submit(t, g, 1)

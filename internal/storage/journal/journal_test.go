@@ -43,9 +43,8 @@ func testConfig(t testing.TB, fs vfs.FS) Config {
 
 func newActive(t testing.TB, fs vfs.FS) *Journal {
 	j := New(testConfig(t, fs))
-	j.Ready(2)
 	j.Maintain()
-	if !j.Ready(2) {
+	if !j.Ready(1) {
 		t.Fatal("the journal was not created")
 	}
 	return j
@@ -162,7 +161,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-func TestCreatedOnDemand(t *testing.T) {
+func TestCreationIsRetried(t *testing.T) {
 	fs, allowed := vfs.NewMem(1), false
 	cfg := testConfig(t, fs)
 	cfg.Bytes, cfg.Allowed = 4*bytesPerFlush, func() bool { return allowed }
@@ -176,10 +175,10 @@ func TestCreatedOnDemand(t *testing.T) {
 	if exists(100) {
 		t.Error("created although it is not allowed")
 	}
-	if allowed = true; exists(4) {
+	if allowed = true; exists(3) {
 		t.Error("created before it would have saved four flushes")
 	}
-	if !exists(2) {
+	if !exists(1) {
 		t.Error("not created")
 	}
 	if must(t, j.Close()); exists(100) {

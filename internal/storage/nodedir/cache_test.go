@@ -18,8 +18,8 @@ func (unknownMount) MountID(string) string { return "" }
 func TestRemountLosesTheCache(t *testing.T) {
 	mem, unknown := vfs.NewMem(1), vfs.NewMem(1)
 	d := open(t, testConfig(mem))
-	saveVotes(t, d, 5)
-	saveVotes(t, open(t, testConfig(unknownMount{unknown})), 5)
+	cacheWrites(t, d, 5)
+	cacheWrites(t, open(t, testConfig(unknownMount{unknown})), 5)
 	remounted := mem.RemountClone(1)
 	closeDir(t, d)
 	for _, tt := range []struct {

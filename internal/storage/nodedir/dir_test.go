@@ -52,6 +52,18 @@ func saveVotes(t *testing.T, d *Dir, ids ...group.ID) {
 	}
 }
 
+// cacheWrites stores a vote and the caching mark for each group.
+func cacheWrites(t *testing.T, d *Dir, ids ...group.ID) {
+	t.Helper()
+	saveVotes(t, d, ids...)
+	for _, id := range ids {
+		d.Suspects.SetCaching(id, true)
+	}
+	if err := d.Suspects.Save(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestOpen(t *testing.T) {
 	fs := vfs.NewMem(1)
 	cfg := testConfig(fs)
@@ -60,7 +72,7 @@ func TestOpen(t *testing.T) {
 	if first.Starts != 1 || first.Unclean || first.Directory == [16]byte{} {
 		t.Errorf("identity of a new directory %+v", first)
 	}
-	saveVotes(t, d, 4, 5)
+	cacheWrites(t, d, 4, 5)
 	var locked *vfs.LockedError
 	if _, err := Open(cfg); !errors.Is(err, ErrLocked) || !errors.As(err, &locked) {
 		t.Errorf("second process: %v", err)
@@ -138,7 +150,7 @@ func TestOpen(t *testing.T) {
 // under the same kernel, knows what happened.
 func TestPowerLossIsRemembered(t *testing.T) {
 	mem := vfs.NewMem(1)
-	saveVotes(t, open(t, testConfig(mem)), 5)
+	cacheWrites(t, open(t, testConfig(mem)), 5)
 	left := mem.CrashClone(1)
 	cfg := testConfig(vfs.NewFaulty(left, func(op vfs.Op) error {
 		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, suspectsName) {

@@ -18,11 +18,9 @@ func TestSuspicionThatCannotBeStored(t *testing.T) {
 				}
 				return nil
 			})))
-			if err := d.Votes.Save([]VoteChange{{Group: 5, Vote: Vote{Term: 1}}, {Group: 6, Vote: Vote{Term: 1}}}); err != nil {
-				t.Fatal(err)
-			}
+			cacheWrites(t, d, 5, 6)
 			full = true
-			d.Suspects.Add(5, TailLost)
+			d.Suspects.LoseUnflushed(5)
 			if d.Suspects.Save() == nil {
 				t.Fatal("the full disk took the file")
 			}

@@ -15,7 +15,7 @@ func flushedAndKilled(t *testing.T, before func(*Dir)) *vfs.Mem {
 	t.Helper()
 	fs := vfs.NewMem(1)
 	d := open(t, testConfig(fs))
-	saveVotes(t, d, 4)
+	cacheWrites(t, d, 4)
 	before(d)
 	err := d.MarkFlushed()
 	if err != nil {
