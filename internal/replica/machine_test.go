@@ -24,7 +24,6 @@ type command struct {
 	answer   bool // answered by Admit
 	pad      int
 	class    nodedir.Class
-	flushed  bool // its entry is of record.KindCoordinatorFlushed
 	proposed int
 	outcomes int
 	err      error
@@ -130,11 +129,7 @@ func (m *listMachine) Admit(r Request) []byte {
 		return nil
 	}
 	m.pending++
-	data := m.encode(c.pad, c.value)
-	if _, body, _ := record.ParseControl(data); c.flushed {
-		return record.AppendControl(nil, record.KindCoordinatorFlushed, body)
-	}
-	return data
+	return m.encode(c.pad, c.value)
 }
 
 func (m *listMachine) Fold() ([]byte, []Request) {
