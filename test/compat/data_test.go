@@ -172,7 +172,7 @@ func topicSection(contents, topic string) string {
 	return match[1]
 }
 
-// checkFixture reads everything back, writes more, and reads again after a restart. Topics that are not persisted skip gap offsets.
+// checkFixture reads everything back, writes more, and reads again after a restart. Each partition skips gap offsets.
 func checkFixture(t *testing.T, c *harness.Cluster, files string, gap uint64) {
 	ctx := bounded(t)
 	cl, _ := c.Client(t, 0)
@@ -188,7 +188,7 @@ func checkFixture(t *testing.T, c *harness.Cluster, files string, gap uint64) {
 		topic     string
 		partition uint32
 		offset    uint64
-	}{{"events", 0, 5 + gap}, {"events", 1, 1 + gap}, {"events", 2, 1 + gap}, {"purged", 0, 1}, {"trimmed", 0, 2 + gap}} {
+	}{{"events", 0, 5 + gap}, {"events", 1, 1 + gap}, {"events", 2, 1 + gap}, {"purged", 0, 1 + gap}, {"trimmed", 0, 2 + gap}} {
 		if got := send(t, cl, next.topic, next.partition, "new message"); got != next.offset {
 			t.Errorf("%s/%d: appended at offset %d, want %d", next.topic, next.partition, got, next.offset)
 		}

@@ -21,6 +21,6 @@
 //
 // Commit 109f44d predates this package. It was recorded with the same command, after copying this package, internal/cli/syntax.go,
 // internal/config/known.go and the module's requirements into its tree. Commits c6ffc5cf, 163dc45e, 7aa29869 and 48906eb5 were
-// recorded after copying only this package, and 3208f408 after copying it without flags_test.go, and the process harness. The chart
-// values of the releases before 7aa29869 were added later, from the charts of their commits.
+// recorded after copying only this package, 3208f408 after copying it without flags_test.go, and the process harness, and db26d107 after
+// copying prune_test.go. The chart values of the releases before 7aa29869 were added later, from the charts of their commits.
 package compat

@@ -18,6 +18,7 @@ var flagValues = []string{"bash", "1", "1s", "a=b", "zstd", "doc.go", "stable"}
 
 // requiredFlags completes the commands that were released with a required flag.
 var requiredFlags = map[string][]string{
+	"whippet backup recover":       {"--topic=t"},
 	"whippet bench floor-server":   {"--data=d", "--ready-file=f"},
 	"whippet consumer copy":        {"--to-kind=consumer"},
 	"whippet consumer reset":       {"--first"},

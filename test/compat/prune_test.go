@@ -26,7 +26,12 @@ var errInterrupted = errors.New("interrupted")
 // undeletable is a store in which a prune fails once it has unlisted its backups.
 type undeletable struct{ backup.Store }
 
-func (undeletable) Delete(context.Context, []string) error { return errInterrupted }
+func (u undeletable) Delete(ctx context.Context, names []string) error {
+	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "data/") }) {
+		return errInterrupted
+	}
+	return u.Store.Delete(ctx, names) // a prune first checks that it may delete
+}
 
 func recordPrune(t *testing.T, dir string) {
 	ctx := bounded(t)
