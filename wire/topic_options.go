@@ -129,7 +129,7 @@ var topicCatalog = [...]topicOption{
 	},
 	{
 		key: OptDurability, kind: KindString,
-		description: "When a send is acknowledged: replicated (received by a majority) or persisted (flushed to disk by a majority)",
+		description: "Minimum for a send: replicated (received by a majority) or persisted (flushed). All are flushed without write.caching",
 		parse:       parseDurability,
 		get:         func(t *TopicOptions) Value { return StringValue(t.Durability.String()) },
 		set:         func(t *TopicOptions, v Value) { t.Durability = durabilityOf(v) },

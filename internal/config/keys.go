@@ -432,7 +432,7 @@ func logLevel() key {
 var removed = map[string]string{
 	"system.topic.max_size":                              "use the topic option max_topic_size",
 	"system.topic.message_expiry":                        "use the topic option message_expiry",
-	"system.partition.enforce_fsync":                     "use the topic option durability = \"persisted\"",
+	"system.partition.enforce_fsync":                     "writes are flushed unless the topic has write.caching",
 	"system.partition.messages_required_to_save":         "use the topic option messages_required_to_save",
 	"system.partition.size_of_messages_required_to_save": "use the topic option size_of_messages_required_to_save",
 	"system.segment.size":                                "use the topic option segment_size",

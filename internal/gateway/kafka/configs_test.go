@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -74,6 +75,42 @@ func TestConfigsFollowTheOptionsOfIggyClients(t *testing.T) {
 	if got := *c.describe(kmsg.ConfigResourceTypeTopic, "persisted")["flush.messages"].Value; got != "1" {
 		t.Errorf("flush.messages of a persisted topic is %s", got)
 	}
+}
+
+func TestWriteCachingHasADefaultAndCanBeSwitched(t *testing.T) {
+	n := start(t, func(c *server.Config) { c.Cluster.WriteCaching = true })
+	c := n.dial()
+	admin := n.admin()
+	want := func(topic, caching, flush string) {
+		t.Helper()
+		got := c.describe(kmsg.ConfigResourceTypeTopic, topic)
+		if *got["write.caching"].Value != caching || *got["flush.messages"].Value != flush {
+			t.Errorf("%s has %v, want write.caching=%s and flush.messages=%s", topic, n.configs(admin, topic), caching, flush)
+		}
+	}
+	const noLimit = "9223372036854775807"
+	autoCreate := metadataRequest("automatic")
+	autoCreate.AllowAutoTopicCreation = true
+	call[*kmsg.MetadataResponse](c, autoCreate)
+	want("automatic", "true", noLimit)
+	c.mustCreate("limited", 1, "flush.ms", "100")
+	want("limited", "false", "1")
+	for _, e := range c.createTopics(newTopic("t", 1))[0].Configs {
+		if e.Name == "write.caching" && *e.Value != "true" {
+			t.Errorf("the response has write.caching=%s", *e.Value)
+		}
+	}
+
+	must(0, n.alter(admin, "t", "write.caching", "false").Err)
+	want("t", "false", "1")
+	must(0, n.alter(admin, "t", "write.caching", "true").Err)
+	want("t", "true", noLimit)
+	must(0, n.alter(admin, "t", "flush.messages", "10").Err)
+	want("t", "false", "10")
+	must(0, must(admin.AlterTopicConfigsState(n.ctx, []kadm.AlterConfig{{Name: "write.caching", Value: new("true")}}, "t"))[0].Err)
+	want("t", "true", noLimit)
+	must(0, must(admin.AlterTopicConfigsState(n.ctx, nil, "t"))[0].Err)
+	want("t", "false", "1")
 }
 
 func TestConfigSynonymsAndDocumentation(t *testing.T) {

@@ -113,7 +113,7 @@ func TestAlterConfigs(t *testing.T) {
 	for what, err := range map[string]error{
 		"unknown":           alter(set("retention.ms", "1"), set("nope", "1")),
 		"invalid":           alter(set("retention.ms", "soon")),
-		"flush":             alter(set("flush.messages", "1")),
+		"flush":             alter(set("flush.messages", "1"), set("write.caching", "true")),
 		"replicas":          alter(set("min.insync.replicas", "0")),
 		"append to no list": alter(with(kadm.AppendConfig, set("retention.ms", "1"))),
 		"empty policy":      alter(with(kadm.SubtractConfig, set("cleanup.policy", "delete"))),

@@ -102,8 +102,24 @@ func TestConfigsConverge(t *testing.T) {
 func TestALateFlushConfigDoesNotHoldBackOthers(t *testing.T) {
 	m := new(metadata.Mirror)
 	pair := createdPair(t, m, kafkaTopicConfigs(""))
-	op, refused, err := planConfigs(threeReplicas, m, pair, kafkaTopicConfigs("flush.ms=1 retention.ms=-1"))
+	upgrading := threeReplicas
+	upgrading.Supports = func(f metadata.Feature) bool { return f != metadata.DurableTopics }
+	op, refused, err := planConfigs(upgrading, m, pair, kafkaTopicConfigs("flush.ms=1 retention.ms=-1"))
 	if op == nil || len(refused) != 1 || op.Result(pair.local).Config.MessageExpiry != wire.Never {
+		t.Errorf("got %+v, %v, %v", op, refused, err)
+	}
+}
+
+func TestWriteCachingFollowsTheSource(t *testing.T) {
+	m := new(metadata.Mirror)
+	caching := kafkaTopicConfigs("")
+	caching[metadata.WriteCaching] = topicconfig.Foreign{Value: "true", Explicit: true}
+	pair := createdPair(t, m, caching)
+	if op, _, err := planConfigs(threeReplicas, m, pair, caching); op != nil || err != nil || !pair.local.CachesWrites() {
+		t.Fatalf("the copy has %v; got %+v, %v", pair.local.Kafka.Settings, op, err)
+	}
+	op, refused, err := planConfigs(threeReplicas, m, pair, kafkaTopicConfigs("flush.ms=1"))
+	if op == nil || len(refused) > 0 || op.Result(pair.local).CachesWrites() {
 		t.Errorf("got %+v, %v, %v", op, refused, err)
 	}
 }

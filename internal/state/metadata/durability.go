@@ -11,7 +11,7 @@ import (
 const WriteCaching = wire.OptWriteCaching
 
 // DurabilityConflict says why a request cannot ask both for flushes and for [WriteCaching].
-const DurabilityConflict = "write.caching=true contradicts the durability persisted, and a limit in flush.messages or flush.ms: give only one"
+const DurabilityConflict = "write.caching=true contradicts durability=persisted and any limit in flush.messages or flush.ms: give only one"
 
 // CachesWrites reports whether the topic has [WriteCaching]. Nothing else weakens a topic: its option "durability" is only a minimum,
 // because Iggy's clients always send it.

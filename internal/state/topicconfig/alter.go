@@ -37,7 +37,7 @@ func (c Cluster) Create(configs []Change, others ...wire.Option) (options, setti
 			return nil, nil, err
 		}
 	}
-	if err := checkDurability(Overrides(values), others); err != nil {
+	if err := CheckDurability(Overrides(values), others); err != nil {
 		return nil, nil, err
 	}
 	p := plan{cluster: c, others: others}
@@ -67,7 +67,7 @@ func (c Cluster) Alter(t *metadata.Topic, changes []Change, replace bool) (metad
 			return metadata.ConfigureKafkaTopic{}, err
 		}
 	}
-	if err := checkDurability(changes, nil); err != nil {
+	if err := CheckDurability(changes, nil); err != nil {
 		return metadata.ConfigureKafkaTopic{}, err
 	}
 	if t.CachesWrites() && slices.ContainsFunc(changes, Change.limitsFlushes) && !seen[metadata.WriteCaching] {

@@ -23,6 +23,10 @@ func unknown(name string) error {
 		return command.Refusef(wire.ErrUnsupportedOptionKey, "unknown topic config %.100q: diskless and Iceberg topics are not supported; "+
 			"use remote.storage.enable, or the Iceberg sink of Kafka Connect", name)
 	}
+	if name == wire.OptDurability {
+		return command.Refusef(wire.ErrUnsupportedOptionKey, "unknown topic config %q: use %s, which is false for persisted and true for "+
+			"replicated", name, wire.OptWriteCaching)
+	}
 	return command.Refusef(wire.ErrUnsupportedOptionKey, "unknown topic config %.100q", name)
 }
 

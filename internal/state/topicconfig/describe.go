@@ -56,6 +56,9 @@ func (c Cluster) Describe(t *metadata.Topic) []Entry {
 		if row.name == segmentBytes && metadata.SegmentSizeOf(uint64(number(e.Value))) > t.Config.SegmentSize {
 			e.Effective, e.Doc = false, fmt.Sprintf("No effect above %d, the size that the topic was created with.", t.Config.SegmentSize)
 		}
+		if row.name == metadata.WriteCaching && !c.Supports(metadata.DurableTopics) {
+			e.Effective, e.Doc = false, "No effect until every node has been upgraded."
+		}
 		if isLimit(row.name) && number(e.Value) >= 0 && t.IgnoresLimits() != "" {
 			e.Effective, e.Doc = false, "No effect: "+t.IgnoresLimits()+"."
 		}

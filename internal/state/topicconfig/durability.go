@@ -24,7 +24,7 @@ func (c Change) enablesCaching() bool {
 	return c.Op == Set && c.Name == metadata.WriteCaching && strings.EqualFold(strings.TrimSpace(c.Value), "true")
 }
 
-// requestedDurability reports what the configs and the options of a request ask for.
+// requestedDurability reports whether the configs and the options of a request ask for flushes, and for write caching.
 func requestedDurability(configs []Change, options wire.Options) (flushes, caches bool) {
 	flushes = slices.ContainsFunc(configs, Change.limitsFlushes) || wire.TopicOptionsOf(options, nil).Durability == wire.DurabilityPersisted
 	caching, _ := options.Get(metadata.WriteCaching)
@@ -32,8 +32,8 @@ func requestedDurability(configs []Change, options wire.Options) (flushes, cache
 	return flushes, caches
 }
 
-// checkDurability refuses a request that asks both for flushes and for write caching.
-func checkDurability(configs []Change, options wire.Options) error {
+// CheckDurability refuses a request that asks both for flushes and for write caching.
+func CheckDurability(configs []Change, options wire.Options) error {
 	if flushes, caches := requestedDurability(configs, options); flushes && caches {
 		return invalid("%s", metadata.DurabilityConflict)
 	}
@@ -44,4 +44,10 @@ func checkDurability(configs []Change, options wire.Options) error {
 func YieldDurability(weaker, configs []Change, options wire.Options) []Change {
 	flushes, caches := requestedDurability(configs, options)
 	return slices.DeleteFunc(weaker, func(c Change) bool { return flushes && c.enablesCaching() || caches && c.limitsFlushes() })
+}
+
+// RefusesCaching reports whether a topic with write caching would not be what a request asks for.
+func RefusesCaching(configs []Change, options wire.Options) bool {
+	flushes, caches := requestedDurability(configs, options)
+	return flushes || !caches && slices.ContainsFunc(configs, func(c Change) bool { return c.Name == metadata.WriteCaching })
 }

@@ -55,7 +55,7 @@ func SplitUpdate(set wire.Options, reset []string) (options wire.Options, resetO
 		}
 	}
 	changes, _ := Changes(configs) // all are known
-	if err := checkDurability(changes, options); err != nil {
+	if err := CheckDurability(changes, options); err != nil {
 		return nil, nil, nil, err
 	}
 	for _, c := range configs {
