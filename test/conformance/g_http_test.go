@@ -133,7 +133,7 @@ func TestG01Produce(t *testing.T) {
 	h := overHTTP(t)
 	topic := h.newTopic()
 	r := h.want(201, "POST", topic+"/messages", produce("hello"))
-	if d := r.header.Get("Iggy-Durability"); d != "replicated-memory" || r.confirmed() != 0 {
+	if d := r.header.Get("Iggy-Durability"); d != "persisted" || r.confirmed() != 0 {
 		t.Errorf("durability %q, %s", d, r.body)
 	}
 	if got := h.messages(topic); !slices.Equal(got, []string{"hello"}) {

@@ -114,6 +114,7 @@ func TestH08Catalogue(t *testing.T) {
 			for _, key := range []string{
 				"cleanup.policy", "delete.retention.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "segment.ms",
 				"local.retention.bytes", "local.retention.ms", "remote.log.copy.disable", "remote.log.delete.on.disable", "remote.storage.enable",
+				"write.caching",
 			} {
 				want[key] = "string"
 			}

@@ -121,12 +121,21 @@ func produce(c *call) error {
 	if err != nil {
 		return err
 	}
-	c.w.Header().Set("Iggy-Durability", "replicated-memory")
+	c.w.Header().Set("Iggy-Durability", c.durabilityOf(o.Sent))
 	b, err := json.Marshal(schema.ConfirmationsOf(&wire.SendConfirmations{Confirmations: []wire.SendConfirmation{o.Sent}}))
 	if err != nil {
 		return err
 	}
 	return c.raw(http.StatusCreated, b)
+}
+
+// durabilityOf returns the header Iggy-Durability of an acknowledged send.
+func (c *call) durabilityOf(sent wire.SendConfirmation) string {
+	cat := c.g.cfg.Broker.KafkaCatalog()
+	if _, t := cat.Topic(wire.ID(sent.StreamID), wire.ID(sent.TopicID)); t != nil && cat.DurabilityOf(t) == wire.DurabilityPersisted {
+		return wire.DurabilityPersisted.String()
+	}
+	return "replicated-memory"
 }
 
 // wait returns the outcome, or late if it does not arrive in time.

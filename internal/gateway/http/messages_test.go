@@ -16,6 +16,18 @@ func produce(partition int, payload string) string {
 	return fmt.Sprintf(`{"partitioning":{"kind":"partition_id","value":%q},"messages":[{"payload":%q}]}`, []string{"AAAAAA==", "AQAAAA=="}[partition], payload)
 }
 
+func TestDurabilityHeaderFollowsWriteCaching(t *testing.T) {
+	t.Parallel()
+	root := startAsRoot(t)
+	root.topic()
+	for _, step := range [][2]string{{"true", "replicated-memory"}, {"false", "persisted"}} {
+		root.want(204, "PUT /streams/s/topics/t", fmt.Sprintf(`{"name":"t","options":{"write.caching":%q}}`, step[0]))
+		if got := root.want(201, "POST"+messages, produce(0, "eA==")).header.Get("Iggy-Durability"); got != step[1] {
+			t.Errorf("with write.caching=%s it is %q", step[0], got)
+		}
+	}
+}
+
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	root := startAsRoot(t)
@@ -26,7 +38,7 @@ func TestMessages(t *testing.T) {
 		{"id":"340282366920938463463374607431768211455","payload":"eA==","user_headers":null},
 		{"id":"01890a5d-ac96-774b-bcce-b302099a8057","payload":"eA=="}, {"payload":"eA=="}]}`)
 	a.is(`{"confirmations":[{"stream_id":0,"topic_id":0,"partition_id":1,"base_offset":0}]}`)
-	if a.header.Get("Iggy-Durability") != "replicated-memory" || a.header.Get("Iggy-View") == "" {
+	if a.header.Get("Iggy-Durability") != "persisted" || a.header.Get("Iggy-View") == "" {
 		t.Errorf("%v", a.header)
 	}
 	a = root.want(200, "GET"+messages+"?consumer_id=1&partition_id=1&count=2", "")

@@ -150,7 +150,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 
 	out.durations("whippet_flush_duration_seconds", "Latency of disk flushes that acknowledgements wait for.", f.Flushes)
-	out.gauge("whippet_journal_active", "1 while small writes to persisted topics share the journal's flushes.", number(f.Journal.Active))
+	out.gauge("whippet_journal_active", "1 while small writes share the journal's flushes.", number(f.Journal.Active))
 	out.gauge("whippet_journal_failed", "1 if an I/O error has disabled the journal, until it is created again.", number(f.Journal.Failed))
 	out.count("whippet_journal_flushes_total", "Flushes of the journal.", f.Journal.Commits)
 	out.count("whippet_journal_records_total", "Appends that were made durable through the journal.", f.Journal.Records)

@@ -75,7 +75,7 @@ func TestStreamsAndTopics(t *testing.T) {
 	a := root.want(200, "POST /streams/orders/topics", `{"name":"eu","partitions_count":2,"compression_algorithm":"gzip","message_expiry":0,"max_topic_size":1073741824}`)
 	a.is(`{"id":0,` + topic + `,"partitions":[{"id":0,` + partition + `},{"id":1,` + partition + `}]}`)
 	if fmt.Sprint(a.at("options", "compression_algorithm")) != "map[explicit:true kind:string value:gzip]" ||
-		fmt.Sprint(a.at("options", "durability")) != "map[explicit:false kind:string value:replicated]" {
+		fmt.Sprint(a.at("options", "durability")) != "map[explicit:false kind:string value:persisted]" {
 		t.Errorf("%s", a.body)
 	}
 	root.want(200, "GET /streams/0/topics", "").is(`[{"id":0,` + topic + `}]`)

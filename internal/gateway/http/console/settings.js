@@ -6,11 +6,12 @@ const maxLong = '9223372036854775807';
 const configOfOption = { message_expiry: 'retention.ms', segment_size: 'segment.bytes' };
 const editableOptions = ['replication_factor', 'max_topic_size', 'message_expiry'];
 const retentionLimits = ['retention.ms', 'retention.bytes', 'max_topic_size', 'message_expiry'];
-const common = ['cleanup.policy', ...retentionLimits, 'replication_factor', 'compression.type'];
+const common = ['cleanup.policy', ...retentionLimits, 'replication_factor', 'compression.type', 'write.caching'];
 const choices = { 'cleanup.policy': ['delete', 'compact', 'compact,delete'], 'compression.type': ['producer', 'lz4', 'zstd'] };
 const descriptions = {
   max_topic_size: 'Size limit of all partitions together. Beyond it, whole segments are deleted, which can empty a partition.',
-  durability: 'When a write is acknowledged: replicated (received by a majority) or persisted (flushed to disk by a majority).',
+  durability: 'When a write is acknowledged: replicated (received by a majority) or persisted (flushed to disk by a majority). '
+    + 'To change it, edit write.caching.',
 };
 
 // isLimit reports whether a setting limits what is retained, so that a number needs a unit.
@@ -42,6 +43,10 @@ export function choicesOf(setting) {
 
 function optionsOf(topic, catalog) {
   const formatted = { message_expiry: exactDuration(topic.message_expiry), max_topic_size: exactSize(topic.max_topic_size) };
+  if (topic.options['write.caching']?.value === 'false') { // the "replicated" that a client has sent is only a minimum
+    formatted.durability = 'persisted';
+    formatted.consumer_offset_durability = 'persisted';
+  }
   return Object.entries(topic.options).map(([name, { value, explicit }]) => ({
     name, value: formatted[name] ?? String(value), source: explicit ? 'topic' : 'default', effective: true, option: true,
     readOnly: !editableOptions.includes(name), description: descriptions[name] ?? catalog.find((spec) => spec.key === name)?.description ?? '',
