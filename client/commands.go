@@ -53,6 +53,14 @@ func (t *TopicConfig) partitions() uint32 {
 	return max(t.Partitions, 1)
 }
 
+// ErrNotPersisted means that [Client.EnsureTopic] has found a topic that is less durable than it was asked for.
+var ErrNotPersisted = errors.New("the topic exists, but its durability is not persisted: set its config write.caching to false")
+
+// persisted reports whether a field or an option asks for flushes.
+func (t *TopicConfig) persisted() bool {
+	return (&wire.Topic{Options: t.options()}).Durability() == wire.DurabilityPersisted
+}
+
 func (t *TopicConfig) options() wire.Options {
 	o := t.addTiering(t.Options.Clone())
 	if t.Expiry > 0 {
@@ -258,7 +266,7 @@ func (c *Client) CreateTopic(ctx context.Context, stream, name string, t TopicCo
 }
 
 // EnsureTopic creates a topic and its stream if they do not exist. An existing topic is not changed; the result describes its actual
-// settings.
+// settings. If t asks for Persisted and the topic is not, the error is [ErrNotPersisted].
 func (c *Client) EnsureTopic(ctx context.Context, stream, name string, t TopicConfig) (*wire.TopicDetails, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -278,6 +286,8 @@ func (c *Client) EnsureTopic(ctx context.Context, stream, name string, t TopicCo
 			err = sleep(ctx, replayPause)
 		} else if errors.Is(err, ErrAlreadyExists) || errors.Is(err, wire.ErrRequestAlreadyApplied) {
 			err = sleep(ctx, replayPause) // another client may have created it concurrently, which this node may not know yet
+		} else if err == nil && t.persisted() && d.Durability() != wire.DurabilityPersisted {
+			return nil, fmt.Errorf("ensure topic %s of stream %s: %w", name, stream, ErrNotPersisted)
 		} else if err == nil || created.cause == nil {
 			return d, err
 		}

@@ -121,6 +121,25 @@ func TestEnsureTopic(t *testing.T) {
 	}
 }
 
+func TestSetWriteCaching(t *testing.T) {
+	t.Parallel()
+	c := connect(t, whippettest.Start(t).Addr(), 1)
+	ctx := timeout(t, 20*time.Second)
+	d, err := c.EnsureTopic(ctx, "new", "topic", client.TopicConfig{WriteCaching: true})
+	if err != nil || d.Durability() != wire.DurabilityReplicated {
+		t.Fatalf("%+v, %v", d, err)
+	}
+	for _, on := range []bool{false, true} {
+		if err := c.SetWriteCaching(ctx, "new", "topic", on); err != nil {
+			t.Fatal(err)
+		}
+		_, err := c.EnsureTopic(ctx, "new", "topic", client.TopicConfig{Persisted: true})
+		if on && !errors.Is(err, client.ErrNotPersisted) || !on && err != nil {
+			t.Errorf("with write caching %t: %v", on, err)
+		}
+	}
+}
+
 // lines is a log that may be written by several goroutines.
 type lines struct {
 	mu sync.Mutex
