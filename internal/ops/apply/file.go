@@ -121,6 +121,7 @@ func parseTopic(n *node) Topic {
 		Replicas:   orZero(n.field("replicas", "replication_factor"), parseCount),
 		Configs:    spec.Configs{},
 	}
+	durability := n.field("durability")
 	for _, c := range n.field("configs").entries() {
 		text := c.scalar()
 		c.check(t.Configs.Set(c.key, text))
@@ -129,9 +130,27 @@ func parseTopic(n *node) Topic {
 			c.failf("the value exceeds %d bytes", maxConfigValue)
 		}
 	}
+	if caching := optional(durability, parseDurability); caching != nil {
+		if _, twice := t.Configs[wire.OptWriteCaching]; twice {
+			durability.failf("the same setting as the config %s: give only one", wire.OptWriteCaching)
+		}
+		t.Configs[wire.OptWriteCaching] = strconv.FormatBool(*caching)
+	}
+	n.check(topicconfig.CheckDurability(topicconfig.Overrides(t.Configs), nil))
 	n.refuseOtherKeys()
 	n.check(checkTopicName(t.Name))
 	return t
+}
+
+// parseDurability returns the value of write.caching that a durability stands for.
+func parseDurability(text string) (caching bool, err error) {
+	switch units.Keyword(text) {
+	case wire.DurabilityPersisted.String():
+		return false, nil
+	case wire.DurabilityReplicated.String():
+		return true, nil
+	}
+	return false, fmt.Errorf("expected persisted or replicated, not %.100q", text)
 }
 
 // maxConfigValue is the length of the longest value that reads back as it was set.

@@ -112,6 +112,7 @@ quotas.consumer_byte_rate = 20971520`,
 
 func TestBadFileNamesItsLine(t *testing.T) {
 	const queue, user = "[queues.q]\ntopics = ['t']\n", "[users.ann]\n"
+	const caching = "[topics.a]\ndurability = 'replicated'\n[topics.a.configs]\n"
 	many := "[" + strings.Repeat("'a',", 400) + "]"
 	for text, want := range map[string]string{
 		"# nothing\n":                                "the file lists no streams",
@@ -125,6 +126,10 @@ func TestBadFileNamesItsLine(t *testing.T) {
 		"[users.ann.lee]":                            `in quotes, as in "ann.lee"`,
 		"[topics.shop.partitions]":                   "line 1: topics.shop.partitions: expected a single value",
 		"[topics.a]\nconfigs = {retention.ms = 1}":   `line 2: topics.a.configs.retention: expected a single value: put a name that has a dot`,
+		"[topics.a]\ndurability = 'disk'":            "line 2: topics.a.durability: expected persisted or replicated",
+		"topics.a.configs.durability = 'persisted'":  "use write.caching",
+		caching + "'write.caching' = false":          "line 2: topics.a.durability: the same setting as the config write.caching",
+		caching + "'flush.ms' = 0":                   "write.caching=true contradicts",
 		"[topics.a]\n[topics.a]":                     "line 2: topics.a: defined twice",
 		"[topics.a]\nreplicas = 1\nreplicas = 2":     "line 3: topics.a.replicas: defined twice",
 		"topics.a = 1\n[topics.a.b]":                 "line 2: topics.a is defined twice",
