@@ -132,8 +132,7 @@ func (f *fixture) address(node int) string { return f.cluster.Nodes()[node].Addr
 func (f *fixture) newTopic(ctx context.Context, durability string, nodes []int) (string, error) {
 	f.topics++
 	name := fmt.Sprintf("t%d", f.topics)
-	cfg := client.TopicConfig{Partitions: uint32(len(nodes))}
-	cfg.Options = cfg.Options.Set(wire.OptDurability, wire.StringValue(durability))
+	cfg := topicConfig(uint32(len(nodes)), durability)
 	if _, err := f.admin.CreateTopic(ctx, benchStream, name, cfg); err != nil {
 		return "", fmt.Errorf("create a topic: %w", err)
 	}

@@ -24,8 +24,7 @@ const (
 func (f *fixture) evenTopic(ctx context.Context, durability string, partitions int) (string, error) {
 	f.topics++
 	name := fmt.Sprintf("t%d", f.topics)
-	cfg := client.TopicConfig{Partitions: uint32(partitions)}
-	cfg.Options = cfg.Options.Set(wire.OptDurability, wire.StringValue(durability))
+	cfg := topicConfig(uint32(partitions), durability)
 	if _, err := f.admin.CreateTopic(ctx, benchStream, name, cfg); err != nil {
 		return "", fmt.Errorf("create a topic: %w", err)
 	}
@@ -328,7 +327,7 @@ func (c *ClusterSuite) deadNode(ctx context.Context) (out []Metric, err error) {
 		for victim := range splitNodes {
 			var p50s, rates [2][]float64
 			for range c.Rounds {
-				topic, err := x.evenTopic(ctx, "replicated", splitPartitions)
+				topic, err := x.evenTopic(ctx, "persisted", splitPartitions)
 				if err != nil {
 					return err
 				}

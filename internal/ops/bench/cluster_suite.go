@@ -103,7 +103,7 @@ func (c *ClusterSuite) Run(ctx context.Context) ([]Metric, error) {
 // plan is a producing run with batches of 10 KB.
 func (c *ClusterSuite) plan(change func(*Plan)) Plan {
 	p := Plan{
-		Kind: Produce, Stream: benchStream, Partitions: splitPartitions, Durability: "replicated", Producers: 12, BatchMessages: 100,
+		Kind: Produce, Stream: benchStream, Partitions: splitPartitions, Durability: "persisted", Producers: 12, BatchMessages: 100,
 		MessageBytes: 100, InFlight: c.InFlight, API: APIProducer, Duration: Seconds(c.Length), WarmUp: Seconds(c.WarmUp),
 	}
 	if change != nil {
@@ -274,7 +274,7 @@ func (c *ClusterSuite) idle(ctx context.Context) (out []Metric, err error) {
 			return sum
 		}
 		before := resident(usages(x.target().Nodes))
-		if _, err := x.evenTopic(ctx, "replicated", many); err != nil {
+		if _, err := x.evenTopic(ctx, "persisted", many); err != nil {
 			return err
 		}
 		_ = x.admin.Close() // its pings are not the partitions' doing

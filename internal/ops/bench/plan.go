@@ -30,7 +30,7 @@ type Plan struct {
 	Stream        string  `json:"stream"`
 	Topic         string  `json:"topic"`
 	Partitions    uint32  `json:"partitions"`
-	Durability    string  `json:"durability"` // replicated or persisted
+	Durability    string  `json:"durability"` // persisted, or replicated for write.caching
 	Producers     int     `json:"producers"`  // each with a connection of its own
 	Consumers     int     `json:"consumers"`
 	BatchMessages int     `json:"batch_messages"`

@@ -78,7 +78,7 @@ func recordBytes(r *Result) float64 {
 
 func (c *Ratio) cases() []ratioCase {
 	length, warm := Seconds(c.Length), Seconds(c.WarmUp)
-	base := Plan{
+	base := Plan{ // with write caching, since the floor does not flush
 		Kind: Produce, Stream: "bench", Topic: "t", Partitions: 1, Durability: "replicated", Producers: 12, InFlight: c.InFlight,
 		API: APIProducer, Duration: length, WarmUp: warm, PollMessages: 1000, Consumers: 4,
 	}

@@ -108,20 +108,29 @@ func (r *runner) hangUp(c *client.Client) {
 	_ = c.Close() // everything that mattered has been answered
 }
 
+// topicConfig returns the settings of a topic with a [Plan.Durability].
+func topicConfig(partitions uint32, durability string) client.TopicConfig {
+	return client.TopicConfig{Partitions: partitions, Persisted: durability == "persisted", WriteCaching: durability == "replicated"}
+}
+
 // prepare makes stream and topic, and fills the topic for a consume run.
 func (r *runner) prepare(ctx context.Context, admin *client.Client) error {
 	p := &r.plan
 	r.stream, r.topic = p.Stream, p.Topic
-	cfg := client.TopicConfig{Partitions: p.Partitions}
-	if p.Durability != "" {
-		cfg.Options = cfg.Options.Set(wire.OptDurability, wire.StringValue(p.Durability))
-	}
+	cfg := topicConfig(p.Partitions, p.Durability)
 	for key, bytes := range map[string]uint64{wire.OptSegmentSize: p.SegmentBytes, wire.OptMaxTopicSize: p.LimitBytes} {
 		if bytes > 0 {
 			cfg.Options = cfg.Options.Set(key, wire.Uint64Value(bytes))
 		}
 	}
 	topic, err := admin.EnsureTopic(ctx, p.Stream, p.Topic, cfg)
+	if cfg.WriteCaching && errors.Is(err, wire.ErrUnsupportedOptionKey) { // Iggy's server, which caches writes by default
+		cfg.WriteCaching = false
+		topic, err = admin.EnsureTopic(ctx, p.Stream, p.Topic, cfg)
+	}
+	if errors.Is(err, client.ErrNotPersisted) {
+		return fmt.Errorf("%w, or give --durability replicated", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -129,6 +138,7 @@ func (r *runner) prepare(ctx context.Context, admin *client.Client) error {
 		return fmt.Errorf("topic %q has no partitions", p.Topic)
 	}
 	r.plan.Partitions = topic.PartitionsCount
+	r.plan.Durability = topic.Durability().String()
 	if p.Kind != Consume {
 		return nil
 	}

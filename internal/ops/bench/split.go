@@ -95,7 +95,7 @@ type SplitResult struct {
 
 func (s *Split) plan() Plan {
 	return Plan{
-		Kind: Produce, Stream: benchStream, Topic: "-", Partitions: splitPartitions, Durability: "replicated", Producers: s.Producers,
+		Kind: Produce, Stream: benchStream, Topic: "-", Partitions: splitPartitions, Durability: "persisted", Producers: s.Producers,
 		BatchMessages: s.Batch, MessageBytes: s.MessageBytes, InFlight: s.InFlight, Rate: s.Rate, API: APIProducer,
 		Duration: Seconds(s.Length), WarmUp: Seconds(s.WarmUp),
 	}
