@@ -170,13 +170,13 @@ func TestApplyChangesNothingUnlessThePlanIsValid(t *testing.T) {
 		for entry, want := range map[string]string{
 			"[topics.old]\npartitions = 3":                     `"whippet topic add-partitions old --num 1"`,
 			"[topics.old]\nreplicas = 1":                       `"whippet topic alter-config old --replication-factor 1"`,
-			"[topics.old.configs]\n'flush.ms' = 0":             "could not update topic old: flush.messages and flush.ms can be set only",
+			"[topics.old.configs]\n'min.insync.replicas' = 3":  "could not update topic old: min.insync.replicas cannot exceed 2",
 			"[topics.wide]\nreplicas = 5":                      "could not create topic wide: replication factor 5 is not possible",
 			"[queues.readers]\ntopics = 'old'":                 "has the name of a consumer group",
 			"[queues.q]\ntopics = 'old'\ndead_letter = 'nope'": "needs the topic nope",
-			"[users.iggy]":                                     "user iggy is root",
-			"[users.ann]\npassword_env = 'UNSET'":              "could not create user ann: the variable that password_env names has no password",
-			"[users.ann]\npassword_file = '/no/such/file'":     "password_file names is unreadable",
+			"[users.iggy]":                                 "user iggy is root",
+			"[users.ann]\npassword_env = 'UNSET'":          "could not create user ann: the variable that password_env names has no password",
+			"[users.ann]\npassword_file = '/no/such/file'": "password_file names is unreadable",
 		} {
 			r.expect("apply -", shopFile+entry, exitUsage, want, "nothing was changed")
 			r.expect("apply - --dry-run", shopFile+entry, exitUsage, want)

@@ -43,7 +43,7 @@ type benchFlags struct {
 	Duration   string `name:"duration" default:"10s" placeholder:"TIME" help:"How long to measure (${default})."`
 	Messages   uint64 `name:"records" aliases:"messages" placeholder:"N" help:"Stop after N records instead of after --duration."`
 	WarmUp     string `name:"warm-up" default:"1s" placeholder:"TIME" help:"Warm-up time before each measurement (${default})."`
-	Durability string `name:"durability" enum:"replicated,persisted" default:"replicated" help:"Topic durability: replicated or persisted (${default})."`
+	Durability string `name:"durability" enum:"replicated,persisted" default:"persisted" help:"Durability of a new topic: persisted, or replicated for write.caching=true (${default})."`
 	Stream     string `name:"stream" default:"bench" placeholder:"NAME" help:"Stream to use; created if missing (${default})."`
 	Topic      string `name:"topic" placeholder:"NAME" help:"Use the topic bench.NAME; created if missing, and kept afterwards. Default: a temporary topic."`
 	Start      bool   `name:"start-server" help:"Start a temporary server in a separate process. This is the default without connection flags or a connection string."`

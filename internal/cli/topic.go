@@ -102,15 +102,15 @@ type topicCreateCmd struct {
 	PartitionsFlag *int32      `name:"partitions" placeholder:"N" help:"Number of partitions; also -p N. Default: the server's kafka.default_partitions."`
 	Replicas       *int32      `name:"replicas" short:"r" placeholder:"N" help:"Replication factor. Default: three, or all nodes if there are fewer."`
 	Configs        optionPairs `name:"topic-config" short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"Set a config, such as retention.ms=7d or cleanup.policy=compact. Repeatable."`
-	IfNotExists    bool        `name:"if-not-exists" help:"Succeed if the topic exists."`
+	IfNotExists    bool        `name:"if-not-exists" help:"Succeed if the topic exists, unless it is less durable than this command asks for."`
 	DryRun         bool        `name:"dry-run" aliases:"dry" help:"Check the topic without creating it."`
 	topicsFlag     `embed:""`
 
 	topicLimits      `embed:""`
 	factorFlag       `embed:""`
 	tieringFlags     `embed:""`
-	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a write is acknowledged: replicated (received by a majority) or persisted (flushed to disk)."`
-	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"Like --durability, for committed offsets."`
+	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a write is acknowledged: persisted (flushed to disk by a majority) or replicated (only received, which sets write.caching=true). Default: persisted, unless the server has cluster.default_write_caching."`
+	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"With persisted, a topic with write.caching still flushes the commits of Iggy's consumers."`
 	Set              optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set any other topic option (see \"whippet options topic\") or Kafka config. Repeatable."`
 }
 
@@ -136,6 +136,9 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 	}
 	if _, set := options.Get(wire.OptMessageExpiry); set && c.Retention != nil {
 		return badUsage("--retention and --set %s are mutually exclusive", wire.OptMessageExpiry)
+	}
+	if _, set := options.Get(wire.OptWriteCaching); set && c.cachesWrites() {
+		return badUsage("--durability replicated sets %s: give only one", wire.OptWriteCaching)
 	}
 	options = c.options(inv.alignSegmentSize(options), compression, expiry, size)
 	if byKafkaName {
@@ -165,6 +168,9 @@ func (c *topicCreateCmd) createInStream(
 	}
 	if err := inv.canConfigure(conn, configs); err != nil {
 		return err
+	}
+	if c.cachesWrites() && !hasExtendedOptions(inv.ctx, conn) { // Iggy's server takes the durability literally
+		options = options.Delete(wire.OptWriteCaching)
 	}
 	partitions := *c.Partitions
 	if partitions == 0 {
@@ -219,7 +225,15 @@ func (c *topicCreateCmd) options(o wire.Options, compression wire.CompressionAlg
 			o = o.Set(key, wire.StringValue(value))
 		}
 	}
+	if c.cachesWrites() {
+		o = o.Set(wire.OptWriteCaching, wire.StringValue("true"))
+	}
 	return o
+}
+
+// cachesWrites reports whether --durability asks for write caching. The option of that name is only a minimum.
+func (c *topicCreateCmd) cachesWrites() bool {
+	return c.Durability == wire.DurabilityReplicated.String()
 }
 
 // limitOptions adds the limits that are not left to the server.
@@ -440,7 +454,7 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 		{"Partitions count", strconv.FormatUint(uint64(t.PartitionsCount), 10)},
 	}
 	if inv.out.Terse { // scripts get the rows of Iggy's CLI, and the options with --json
-		rows = append(rows, durabilityRows(slices.Concat(t.Options, t.Derived))...)
+		rows = append(rows, durabilityRows(&t.Topic)...)
 		if policy, set := t.Options.Get(wire.OptCleanupPolicy); set {
 			rows = append(rows, []string{"Cleanup policy", policy.String()})
 		}
@@ -477,14 +491,12 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 	return heldErr
 }
 
-// durabilityRows returns the durability options that the server reports for a topic.
-func durabilityRows(o wire.Options) (rows [][]string) {
-	for _, row := range [][2]string{{"Durability", wire.OptDurability}, {"Offset durability", wire.OptConsumerOffsetDurability}} {
-		if v, ok := o.Get(row[1]); ok {
-			rows = append(rows, []string{row[0], v.String()})
-		}
+// durabilityRows returns the durabilities that are in effect for a topic, if the server reports any.
+func durabilityRows(t *wire.Topic) [][]string {
+	if _, reported := slices.Concat(t.Options, t.Derived).Get(wire.OptDurability); !reported {
+		return nil
 	}
-	return rows
+	return [][]string{{"Durability", t.Durability().String()}, {"Offset durability", t.ConsumerOffsetDurability().String()}}
 }
 
 // heldBack are the consumers for which messages are kept that would be gone otherwise.

@@ -200,6 +200,9 @@ func (c *topicCreateCmd) createOne(inv *invocation, conn *client.Client, q wire.
 		if t, err = conn.KafkaTopic(inv.ctx, q.Name); err != nil {
 			return inv.kafkaTopicFailed(err, "find", q.Name)
 		}
+		if err := inv.checkExistingDurability(t, q); err != nil {
+			return err
+		}
 		inv.out.Done(createdView{KafkaTopic: schema.KafkaTopicOf(t)}, "Topic %s already exists", q.Name)
 		return nil
 	case err != nil:
@@ -213,6 +216,23 @@ func (c *topicCreateCmd) createOne(inv *invocation, conn *client.Client, q wire.
 	inv.warnOfFactor(q.Name, t.ReplicationFactor)
 	inv.out.Done(createdView{schema.KafkaTopicOf(t), !c.DryRun}, "%s topic %s (%s, %s)",
 		verb, q.Name, plural(t.PartitionsCount, "partition"), plural(t.ReplicationFactor, "replica"))
+	return nil
+}
+
+// checkExistingDurability fails if a topic is less durable than the request that was to create it.
+func (inv *invocation) checkExistingDurability(t *wire.KafkaTopic, q wire.ConfigureKafkaTopic) error {
+	configs, _ := topicconfig.Changes(q.Configs) // the server has checked them
+	if !topicconfig.RefusesCaching(configs, q.Options) {
+		return nil
+	}
+	details, err := inv.conn.Topic(inv.ctx, t.Stream, t.Topic)
+	if err != nil {
+		return failed(err, "read the durability of the existing topic %s", q.Name)
+	}
+	if details.Durability() != wire.DurabilityPersisted {
+		return fmt.Errorf(`topic %s exists, but its durability is not persisted: run "whippet topic alter-config %[1]s --set %s=false"`,
+			q.Name, wire.OptWriteCaching)
+	}
 	return nil
 }
 

@@ -59,7 +59,7 @@ func (c *topicDescribeCmd) describe(inv *invocation, name string) error {
 // storageRows returns what Kafka's configs do not tell, as far as the user may see it: the durability, and who delays retention.
 func (inv *invocation) storageRows(topic topicArgs) (rows [][]string) {
 	if t, err := inv.conn.Topic(inv.ctx, topic.Stream.name(), topic.Topic.name()); err == nil {
-		rows = durabilityRows(slices.Concat(t.Options, t.Derived))
+		rows = durabilityRows(&t.Topic)
 	}
 	held, _ := heldBack(inv.ctx, inv.conn, topic)
 	for _, h := range held {

@@ -23,6 +23,7 @@ func (c *upCmd) runInImage(inv *invocation) error {
 		return err
 	}
 	cfg := up.Config
+	cfg.Cluster.WriteCaching = cfg.Cluster.WriteCaching || c.WriteCaching
 	if err := checkDataDir(cfg); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/config"
@@ -51,6 +52,15 @@ func TestUpHasAConsoleIfItsPortIsTakenDuringTheStart(t *testing.T) {
 			t.Fatalf("members %v: %v", growth.Members, err)
 		}
 		check("grown cluster", cluster.Nodes()[0], cluster.Stop)
+	}
+}
+
+func TestUpPassesWriteCachingToItsNodes(t *testing.T) {
+	for _, on := range []bool{false, true} {
+		settings, err := (&upCmd{Data: t.TempDir(), WriteCaching: on}).prepareSettings()
+		if err != nil || strings.Contains(settings, "cluster.default_write_caching = true") != on {
+			t.Errorf("with the flag %t: %s, %v", on, settings, err)
+		}
 	}
 }
 
