@@ -2128,8 +2128,8 @@ components:
         message_expiry: {$ref: "#/components/schemas/DurationInput"}
         max_topic_size: {$ref: "#/components/schemas/SizeInput"}
         segment_size: {$ref: "#/components/schemas/SizeInput"}
-        durability: {type: string, enum: [replicated, persisted]}
-        consumer_offset_durability: {type: string, enum: [replicated, persisted]}
+        durability: {type: string, enum: [replicated, persisted], description: Only a minimum. Messages are flushed unless `options` has `write.caching`.}
+        consumer_offset_durability: {type: string, enum: [replicated, persisted], description: The same for committed offsets.}
         messages_required_to_save: {type: integer, minimum: 1}
         size_of_messages_required_to_save: {$ref: "#/components/schemas/SizeInput"}
         preallocate_segments: {type: boolean}
@@ -2158,6 +2158,12 @@ components:
           type: string
           enum: [none, producer, zstd, lz4]
           description: The codec with which the server compresses plain batches before replication. `producer` is the same as `none`, the default.
+        write.caching:
+          type: string
+          enum: ["true", "false"]
+          description: |
+            Acknowledges a send before it is flushed to disk, so a power failure can lose it. The response's header `Iggy-Durability` is then
+            `replicated-memory` instead of `persisted`.
       additionalProperties: {type: string}
     PartitionsCount:
       type: object

@@ -96,7 +96,7 @@ groups:
         annotations:
           summary: "{{ $value }} replicas on {{ $labels.instance }} have been {{ $labels.condition }} for 15 minutes."
           description: |
-            Run `whippet cluster health`. After a power failure, `suspect` replicas wait for a node that is down, and their partitions are offline
+            Run `whippet cluster health`. Replicas that may have lost data are `suspect`. If they wait for a node that is down, their partitions are offline
             until you act. A `lagging` replica catches up by itself, unless its node's disk is full or slow (`WhippetSlowFlushes`), or the network
             is. Meanwhile the record counts and sizes that the node reports can be too low.
       - alert: WhippetUnderReplicated
@@ -230,7 +230,7 @@ groups:
         annotations:
           summary: "p99 flush latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}."
           description: |
-            Disk flushes (fsync) are slow, and every write to a topic with durability `persisted` waits for one. Another process is using the disk, or
+            Disk flushes (fsync) are slow, and every write to a topic without `write.caching` waits for one. Another process is using the disk, or
             the disk is about to fail.
       - alert: WhippetSlowSends
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(whippet_request_duration_seconds_bucket{command="message.send"}[5m]))) > 1
@@ -340,10 +340,10 @@ groups:
           summary: "{{ $labels.instance }} aborted a transaction after log entries were lost: it may be committed in other partitions."
           description: |
             A partition or a group had an open transaction that its coordinator no longer knew, and aborted it. This happens only after acknowledged
-            log entries were lost, for example in a power failure with `replicated` durability. The transaction may be committed in its other
+            log entries were lost, for example in a power failure with `write.caching`. The transaction may be committed in its other
             partitions. The node logs "aborted a transaction that its coordinator no longer knows", with the partition and the producer id. Check that
-            application's output from the time of the failure. If atomicity must survive a power failure, move to new topics with `persisted`
-            durability: that of an existing topic cannot be changed.
+            application's output from the time of the failure. If atomicity must survive a power failure, turn `write.caching` off for its
+            topics.
 
             A partition without other replicas also aborts a transaction whose marker is corrupt. It logs "aborted a transaction whose marker is
             corrupt" with the offsets, at which a `read_uncommitted` consumer can still read the records.
