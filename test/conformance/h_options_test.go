@@ -136,7 +136,7 @@ func TestH08Catalogue(t *testing.T) {
 func TestH09OwnSettings(t *testing.T) {
 	each(t, func(s *Session) {
 		stream := s.NewStream()
-		set := map[string]string{"segment_size": "1048576", "messages_required_to_save": "7", "durability": "persisted"}
+		set := map[string]string{"segment_size": "1048576", "messages_required_to_save": "7", "durability": "replicated"}
 		s.CreateTopic(stream, "one", 1, set)
 		s.CreateTopic(stream, "other", 1, nil)
 		one, other := s.GetTopic(stream, "one").Options, s.GetTopic(stream, "other").Options

@@ -206,6 +206,13 @@ func (u *kafkaUser) editConfigs() {
 	u.click("Reset")
 	u.says("retention.bytes reset.")
 	u.expectConfig("retention.bytes", "-1")
+	for _, step := range [][2]string{{"true", "replicated"}, {"false", "persisted"}} {
+		u.click("Edit write.caching")
+		u.choose("Value", step[0])
+		u.click("Save")
+		u.wait(`row('durability').cells[1].textContent === ` + quote(step[1]))
+		u.expectConfig("write.caching", step[0])
+	}
 }
 
 // joinGroup returns a member of oddGroup, which has committed offset 4 in orders and nothing in 007.
