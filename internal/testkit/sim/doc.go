@@ -9,6 +9,7 @@
 //   - producer.go, consumer.go, member.go, admin.go, clerk.go: clients and what they do
 //   - leases.go: leased sessions, with their checker
 //   - overload.go: CPU time, and more groups than the nodes can keep awake
+//   - durability.go: switches between caching and flushing, and the upgrade from release 0.7.0
 //   - retention.go: what the nodes trim
 //   - faults.go, corruption.go: what goes wrong
 //   - ledger.go, check.go: what must hold

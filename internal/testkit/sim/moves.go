@@ -27,6 +27,8 @@ type moves struct {
 	index  uint64 // of the catalog's newest change
 	views  map[*node]*view
 
+	switches *switches // not nil = the workload of durability
+
 	persisted  bool  // the groups flush before they acknowledge
 	lossy      bool  // they do not, and any number of nodes may lose power, so acknowledged entries may be lost
 	keepOld    bool  // the controller finishes no move
@@ -178,6 +180,12 @@ func (m *moves) leader(g *movedGroup) (leader *movedReplica) {
 
 // open starts a node's process, possibly with an older catalog than it had.
 func (m *moves) open(n *node) error {
+	if m.switches != nil {
+		err := m.switches.prepare(n)
+		if err != nil {
+			return err
+		}
+	}
 	n.disk.mount()
 	n.disk.fs = vfs.NewFaulty(n.disk.fs, func(op vfs.Op) error { return m.refuse(n, op) })
 	host, err := replica.Open(context.Background(), n.withJournal(replica.Config{
@@ -256,7 +264,7 @@ func (m *moves) startReplica(n *node, g *movedGroup, id uint64, a membership.Ass
 	if err == nil {
 		r.group, err = n.host.StartGroup(context.Background(), replica.GroupConfig{
 			ID: g.id, Dir: dir, Voters: g.founders, Epoch: membership.Epoch(id), Assignment: a, RefuseLost: true, Machine: r,
-			SegmentBytes: m.c.segment, ControlBytes: m.c.segment, Persisted: m.persisted || g.id == replica.MetadataGroup,
+			SegmentBytes: m.c.segment, ControlBytes: m.c.segment, Persisted: m.flushes(n, g),
 			Preferred: n == cmp.Or(g.preferred, m.preferred),
 		})
 	}
@@ -267,7 +275,18 @@ func (m *moves) startReplica(n *node, g *movedGroup, id uint64, a membership.Ass
 		m.c.startFailed(n, err)
 	default:
 		m.views[n].running[g.id], n.parts[g.id] = r, &part{id: g.id, group: r.group}
+		if m.switches != nil {
+			m.switches.checkStart(r)
+		}
 	}
+}
+
+// flushes returns GroupConfig.Persisted for a replica that starts.
+func (m *moves) flushes(n *node, g *movedGroup) bool {
+	if m.switches != nil {
+		return !m.switches.old[n] && m.switches.topics[g.id].replicas[n].persisted
+	}
+	return m.persisted || g.id == replica.MetadataGroup
 }
 
 // wipe replaces the directory of a node that is down.

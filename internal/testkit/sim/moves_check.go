@@ -60,6 +60,9 @@ func (r *movedReplica) Apply(e record.Entry, rs []replica.Request) error {
 		return nil
 	}
 	r.m.c.acks += len(rs)
+	if r.m.switches != nil {
+		r.m.switches.applied(r, e.Term, len(rs) > 0)
+	}
 	switch {
 	case !r.strict():
 		return nil

@@ -300,6 +300,7 @@ func (n *node) cutPower() {
 
 // loseCache is the end of what was not flushed: the machine is restarted, or only the volume is mounted again.
 func (n *node) loseCache() {
+	n.c.powerFailures++
 	n.lost, n.disk.unwritten = n.lost || !n.c.persisted, nil
 	if n.w.chance(3) {
 		n.say("its volume is mounted again, without a reboot")
@@ -535,6 +536,9 @@ func (n *node) configure(p *part, cat *metadata.Catalog) replica.GroupConfig {
 
 // promises notes what a replica says in a term. One that is suspect promises nothing.
 func (n *node) promises(id replica.GroupID, m *raftpb.Message) {
+	if n.c.moves != nil && n.c.moves.switches != nil {
+		n.c.moves.switches.sent(n, id, m)
+	}
 	counts := m.GetType() == raftpb.MsgVoteResp || m.GetType() == raftpb.MsgAppResp
 	if g := n.group(id); counts && !m.GetReject() && m.Context == nil && g != nil && !g.Suspect() { // with a context it is no answer of raft's
 		k := n.known[id]
@@ -542,8 +546,7 @@ func (n *node) promises(id replica.GroupID, m *raftpb.Message) {
 	}
 }
 
-// remembers looks whether a group that was started still knows what it has to. One that is persisted is suspect for a moment after a loss
-// of power, as all are, but that is no excuse for it.
+// remembers looks whether a group that was started still knows what it has to. A loss of power is no excuse for one that is persisted.
 func (n *node) remembers(g *replica.Group, persisted bool) {
 	id, st, k := g.ID(), g.Status(), n.known[g.ID()]
 	voteless := n.voteless

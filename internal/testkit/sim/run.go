@@ -19,6 +19,7 @@ type cluster struct {
 	pipes         map[[2]uint64]*pipe
 	conns         []*conn
 	ledgers       map[replica.GroupID]*ledger
+	powerFailures int           // on any node
 	segment       int64         // size of the segments
 	moves         *moves        // not nil = the nodes run the workload of membership changes, without a broker
 	elastic       *elastic      // not nil = nodes leave, and replicas move
