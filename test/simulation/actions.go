@@ -187,7 +187,7 @@ func (w *world) create(t *topic) bool {
 		if placement, err := c.Placement(ctx); err == nil {
 			nodes = len(slices.DeleteFunc(placement.Nodes, func(n wire.NodePlacement) bool { return n.State != "active" }))
 		}
-		_, err := c.EnsureTopic(ctx, stream, t.name, t.config(nodes))
+		_, err := c.EnsureTopic(ctx, stream, t.name, t.config(nodes, w.history.CachesWrites(t.name)))
 		return err
 	})
 }

@@ -22,6 +22,7 @@ const (
 	PartitionFiles   FileKind = "partition"
 	NewReplicaFiles  FileKind = "new replica" // of a replica that a move has added
 	CoordinatorFiles FileKind = "coordinator"
+	MarkFiles        FileKind = "marks"  // the table with the caching marks, and its directory
 	Objects          FileKind = "object" // in the object store; an upload counts when it ends
 )
 
@@ -31,6 +32,8 @@ func (k FileKind) includes(file string) bool {
 		return strings.HasPrefix(file, dataDir+"/metadata")
 	case CoordinatorFiles:
 		return strings.HasPrefix(file, dataDir+"/coordinators/")
+	case MarkFiles:
+		return file == dataDir || strings.HasPrefix(file, dataDir+"/suspects.meta")
 	case Objects:
 		return file == string(Objects)
 	case PartitionFiles:

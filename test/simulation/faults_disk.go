@@ -27,9 +27,7 @@ func losePower(s *step) bool {
 	}
 	defer s.killPeers(nodes...)()
 	for _, n := range nodes {
-		defer n.kill()()
-		n.damageAll(model.Unflushed)
-		s.inflict(func() { n.reboot(func(disk *vfs.Mem) *vfs.Mem { return disk.CrashClone(s.rng.Uint64()) }) })
+		defer s.cutPowerOf(n)()
 	}
 	s.last()
 	return true

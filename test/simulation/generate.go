@@ -90,6 +90,7 @@ func Generate(seed uint64) Plan {
 	addFollowerFetch(&p)
 	addDelays(&p)
 	addIncident(&p)
+	addDurability(&p)
 	return p
 }
 

@@ -103,7 +103,7 @@ func (w *world) dropCopied(offsets map[uint64]bool, p model.Partition, owner *no
 			w.rec.saw(copyFound)
 			drop := func(_ string, _ int64, offset uint64) { delete(offsets, offset) }
 			err := n.visitOffsets(dir, drop)
-			inJournal := w.topic(p.Topic).Persisted && !n.running() // until a start has replayed it
+			inJournal := !n.running() // until a start has replayed it
 			if len(offsets) > 0 && (err != nil || inJournal) {
 				_ = visitOffsets(n.salvagedDisk(dir, inJournal), dir, drop) // what is unreadable even there is no copy
 			}

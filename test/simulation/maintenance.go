@@ -34,6 +34,7 @@ var maintenanceRows = []row{
 	{name: "destroy when moved", needs: threeNodes, moves: true, run: maintain(destroyWhenMoved)},
 	{name: "destroy when removed", needs: severalNodes, moves: true, run: maintain(destroyWhenRemoved)},
 	{name: "destroy when replicated", needs: severalNodes, moves: true, run: maintain(destroyWhenReplicated)},
+	{name: majorityReturnsRow, needs: threeNodes, run: maintain(serveWithMajority)},
 	{
 		name: impatientStops, needs: shutdownsWait, run: maintain(stopImpatiently),
 		sometimes: []string{besideDeadNode, besideRestart, allToldToStop, waitExpired},

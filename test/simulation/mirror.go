@@ -77,7 +77,7 @@ func newMirror(h *model.History, prefix string) *mirror {
 		t := newTopic(0, plan)
 		t.name, t.stream, t.streamID = fmt.Sprint("m", i), fmt.Sprint(prefix+"mirror", i), 1+i
 		m.topics = append(m.topics, t)
-		h.AddTopic(t.name, t.Cleanup, false)
+		h.AddTopic(t.name, t.Cleanup)
 	}
 	return m
 }

@@ -36,7 +36,7 @@ var networkRows = []row{
 	{name: "trim to the end", run: trimToEnd},
 	{name: "relative seek", run: seekRelatively},
 	{name: "skip a queue's backlog", run: skipBacklog},
-	{name: upgradeRow, run: upgrade, sometimes: []string{"rolled back"}},
+	{name: upgradeRow, run: upgrade, sometimes: []string{"rolled back", thenABlackout, onOneNode, onAMajority, onAllNodes}},
 }
 
 // addNetwork has its own random numbers, so that it leaves the rest of a seed's plan as it is.

@@ -43,6 +43,7 @@ type node struct {
 
 	crashes   atomic.Int32 // its processes that have ended without a graceful shutdown, and its reboots
 	instance  atomic.Int32 // counts its redeployments
+	upgraded  atomic.Bool  // it has the newest release, whatever the settings say
 	evicted   atomic.Bool  // it is known to have been removed, so it is in no quorum
 	rejoining atomic.Bool  // it was started again after its removal, and the cluster has not recovered since
 
@@ -82,6 +83,7 @@ type process struct {
 	exited    chan struct{}
 	audit     *auditFile
 	mayWipe   bool
+	old       bool // it stands for release 0.7.0
 }
 
 // newNode returns a node that is not running yet. One with an index from maxNodes on is standalone and no part of the cluster.
@@ -121,7 +123,10 @@ func (n *node) start() {
 	cfg := n.config(settings)
 	p.mayWipe = n.mayWipe(cfg.Instance)
 	m := n.machine(p, cfg.Cluster.Enabled)
-	m.Version = settings.version
+	if !n.upgraded.Load() {
+		m.Version = settings.version
+	}
+	p.imitateOldRelease(ctx, &m)
 	n.expectNoPowerFailure(&m)
 	if n.w.plan.WithinGuarantees && !mayStartAhead {
 		n.skew.Store(0) // the service waits for the time server
@@ -149,7 +154,7 @@ func (n *node) machine(p *process, clustered bool) machine.Machine {
 		Clients: network.Listen(address(n.host, clientPort)), Kafka: network.Listen(address(n.host, kafkaPort)),
 		Skew: func() time.Duration { return time.Duration(n.skew.Load() + n.w.clockLead.Load()) }, Audit: p.audit,
 	}
-	m.JournalBytes = 256 << 10
+	m.JournalBytes = pick[int64](n.rng, 64<<10, 256<<10, 256<<10)
 	m.HTTP = network.Listen(address(n.host, httpPort))
 	if n.w.registry != nil {
 		m.SchemaRegistry = network.Listen(address(n.host, registryPort))
@@ -224,6 +229,7 @@ func (n *node) bury(p *process) {
 		n.crashes.Add(1)
 	}
 	n.process, n.disk = nil, p.Kill(n.disk)
+	p.leaveOldDirectory()
 	p.terminate()
 }
 

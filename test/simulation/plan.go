@@ -84,7 +84,8 @@ type Topic struct {
 	Partitions int
 	Factor     int           `json:",omitzero"` // 0 = the default
 	Cleanup    model.Cleanup `json:",omitzero"`
-	Persisted  bool          `json:",omitzero"`
+	Persisted  bool          `json:",omitzero"` // its creator asks for flushes, so it is durable before an upgrade too
+	Caching    bool          `json:",omitzero"` // it begins with write.caching
 	Compressed bool          `json:",omitzero"`
 	Expiry     Millis        `json:",omitzero"` // with the cleanup by age; 0 = a day
 }
@@ -192,6 +193,9 @@ func (p Plan) validate() error {
 	}
 	if len(p.Topics) == 0 || slices.ContainsFunc(p.Topics, func(t Topic) bool { return t.Partitions < 1 || t.Factor > p.Cluster.Nodes }) {
 		return errors.New("want at least one topic, each with partitions and with no more replicas than nodes")
+	}
+	if slices.ContainsFunc(p.Topics, func(t Topic) bool { return t.Caching && (t.Persisted || p.Cluster.Version != 0) }) {
+		return errors.New("a topic with Caching cannot be Persisted, or have an older cluster Version")
 	}
 	if b := p.Backfill; b != nil && (b.Partitions < 1 || p.Scale < scale.SmallTables) {
 		return errors.New("a Backfill needs partitions and a Scale")

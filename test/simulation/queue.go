@@ -87,7 +87,7 @@ func (w *world) declareQueue() {
 	q.NoWorkers = !slices.ContainsFunc(w.plan.Workloads, isWorker)
 	if w.plan.Queue.DeadLetters {
 		t := newTopic(len(w.topics), Topic{Partitions: 1, Persisted: true})
-		w.history.AddTopic(t.name, t.Cleanup, t.Persisted)
+		w.history.AddTopic(t.name, t.Cleanup)
 		w.deadLetterTopics, q.DeadLetters = []*topic{t}, t.partition(0)
 	}
 	w.history.AddQueue(q)

@@ -37,7 +37,7 @@ func encryption(c Cluster) bool   { return c.Encrypted }
 
 func allRows() []row {
 	return slices.Concat(actions, faults, idleClientRows, slowClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows,
-		maintenanceRows, networkRows, pressureRows, guardRows,
+		maintenanceRows, networkRows, pressureRows, guardRows, durabilityRows,
 		[]row{reassignmentRow, lateRetryRow, corruptMarkerRow, diagnosisRow, standbyRow, redeploymentRow, topicRestoreRow, reclaimedMachineRow},
 		[]row{inodeShortageRow, topicRecoveryRow})
 }

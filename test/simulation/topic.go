@@ -53,8 +53,11 @@ func (t *topic) partition(id uint32) model.Partition { return model.Partition{To
 
 func (t *topic) anyPartition(rng *rand.Rand) uint32 { return rng.Uint32N(t.partitions.Load()) }
 
-func (t *topic) config(nodes int) client.TopicConfig {
-	c := client.TopicConfig{Partitions: t.partitions.Load(), Persisted: t.Persisted, ReplicationFactor: uint32(min(t.Factor, nodes))}
+// config follows the plan, except where an operator has switched the durability since.
+func (t *topic) config(nodes int, caching bool) client.TopicConfig {
+	c := client.TopicConfig{Partitions: t.partitions.Load(), ReplicationFactor: uint32(min(t.Factor, nodes))}
+	c.Persisted = t.Persisted && !caching
+	c.WriteCaching = t.Caching && caching
 	set := func(key, value string) { c.Options = c.Options.Set(key, wire.StringValue(value)) }
 	if t.Persisted {
 		set(wire.OptConsumerOffsetDurability, wire.DurabilityPersisted.String())

@@ -95,7 +95,10 @@ func newWorld(plan Plan, rec *recorder) *world {
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for i, t := range plan.Topics {
 		w.topics = append(w.topics, newTopic(i, t))
-		w.history.AddTopic(w.topics[i].name, t.Cleanup, t.Persisted)
+		w.history.AddTopic(w.topics[i].name, t.Cleanup)
+		if t.Caching {
+			w.history.CacheWrites(w.topics[i].name)
+		}
 		if t.Cleanup != model.Compacted {
 			w.topics[i].tiering = plan.Tiering
 		}
@@ -113,6 +116,9 @@ func newWorld(plan Plan, rec *recorder) *world {
 		w.declareRegistry()
 	}
 	w.declareExpiry()
+	for _, name := range w.cachedBeforeUpgrade() {
+		w.history.CacheWrites(name)
+	}
 	return w
 }
 

@@ -171,6 +171,5 @@ func (c *checker) mayHaveCommitted(t *Transaction) bool {
 // offsetsMayBeLost reports whether a processor's committed offset in a partition may have been lost, or become void, by a time.
 func (c *checker) offsetsMayBeLost(own []*Transaction, p Partition, by Time) bool {
 	span := Span{0, by}
-	return c.excused(p, forever, span) || c.processorMayHaveIdled(own[0].processor, by) ||
-		slices.ContainsFunc(own, func(t *Transaction) bool { return c.coordinatorMayForget(t, span) })
+	return c.excused(p, forever, span) || c.processorMayHaveIdled(own[0].processor, by) || c.excused(Coordinators, forever, span)
 }

@@ -77,7 +77,7 @@ func overtaken(pipelined bool, first, second time.Duration) func(*script) {
 // processedTwice has a processor consume a message again while a clock is behind.
 func processedTwice(kafka bool) func(*script) {
 	return func(s *script) {
-		s.AddTopic(other.Topic, KeepAll, false)
+		s.AddTopic(other.Topic, KeepAll)
 		if kafka {
 			s.InUse("processor", s.now())
 		}

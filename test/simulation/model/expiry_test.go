@@ -124,7 +124,7 @@ func TestVerdictsOnExpiry(t *testing.T) {
 	} {
 		s := &expiryScript{time: time.Second}
 		s.History = New(func() Time { return s.time })
-		s.AddTopic(expiring.Topic, ByAge, false)
+		s.AddTopic(expiring.Topic, ByAge)
 		s.AddQueue(Queue{Lock: timeout, MaxDeliveries: 9})
 		s.SetLifetimes(Lifetimes{timeout, timeout, timeout})
 		s.lift = s.ExpireMessages(expiring.Topic, timeout, false)

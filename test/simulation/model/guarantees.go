@@ -65,15 +65,15 @@ func (h *History) topicTolerates(topic string, factor int, further map[string]Da
 }
 
 func (h *History) tolerates(p Partition, factor int, further map[string]Damage) bool {
-	damaged := map[string]bool{}
+	t, damaged := h.topics[p.Topic], map[string]Damage{}
 	for _, copies := range []map[string]Damage{h.damage[p], h.damagedNodes, further} {
 		for node, d := range copies {
-			if d != Unflushed || !h.topics[p.Topic].persisted {
-				damaged[node] = true
+			if t.harms(d) {
+				damaged[node] = max(damaged[node], d)
 			}
 		}
 	}
-	return !h.guaranteed || len(damaged) <= factor/2
+	return !h.guaranteed || t.survives(damaged, factor)
 }
 
 // AwaitsRepair reports whether a node other than this one has been damaged, and has not reported since that it is ready.

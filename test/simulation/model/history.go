@@ -154,7 +154,7 @@ type History struct {
 
 type topic struct {
 	cleanup   Cleanup
-	persisted bool
+	caching   caching
 	factor    int // the lowest number of replicas that a partition may have now
 	sentBytes int
 	fullSince Time // when it may first have exceeded SizeLimit
@@ -165,16 +165,16 @@ func New(now func() Time) *History {
 	h := &History{now: now, topics: map[string]*topic{}, byKey: map[string][]*Send{}, promise: newPromise()}
 	h.initialized, h.allEnded = map[string]Time{}, forever
 	h.groups = groupHistory{holdings: map[[2]string]Holding{}, topicNames: map[TopicID]string{}}
-	h.AddTopic(Metadata.Topic, KeepAll, true)
-	h.AddTopic(Coordinators.Topic, KeepAll, false)
+	h.AddTopic(Metadata.Topic, KeepAll)
+	h.AddTopic(Coordinators.Topic, KeepAll)
 	return h
 }
 
-// AddTopic declares a topic. Its partitions count as unreplicated until [History.Recovered].
-func (h *History) AddTopic(name string, cleanup Cleanup, persisted bool) {
+// AddTopic declares a durable topic. Its partitions count as unreplicated until [History.Recovered].
+func (h *History) AddTopic(name string, cleanup Cleanup) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.topics[name] = &topic{cleanup: cleanup, persisted: persisted, factor: 1, fullSince: forever}
+	h.topics[name] = &topic{cleanup: cleanup, factor: 1, fullSince: forever}
 }
 
 // Send records the start of a send, and gives it its ID. Its outcome is unknown until [History.Finish].

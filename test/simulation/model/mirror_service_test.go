@@ -27,7 +27,7 @@ func TestVerdictsOnMirrorStallsAndCopies(t *testing.T) {
 		"never committed":     {discarded: []uint64{3}},
 	} {
 		h, p, log := New(func() Time { return 20 * s }), Partition{Topic: "m"}, Log{0: {"a", "1"}, 1: {"b", "2"}, 2: {"b", "3"}}
-		h.AddTopic(p.Topic, Compacted, false)
+		h.AddTopic(p.Topic, Compacted)
 		h.Healthy(10*s, []Partition{p})
 		h.Grow(p.Topic, 1000)
 		h.LeftUnread(UnreadPoll{Topic: p.Topic, Span: Span{0, forever}, Limit: test.unread, Budget: 1000})

@@ -33,7 +33,7 @@ func TestVerdictsOnMirrors(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, read := New(func() Time { return 9 }), Log{0: a, 1: b, 2: deleted, 4: forwarded, 5: local}
-			h.AddTopic("m", Compacted, false)
+			h.AddTopic("m", Compacted)
 			m := &mirror{
 				Source: Log{0: a, 1: b, 2: deleted, 4: forwarded}, End: 5, Writes: []*MirrorWrite{{forwarded, "p", 1, 4}, {local, "p", 2, 5}},
 				Scans: []MirrorScan{{"reader", Span{3, 4}, read, NoLoss}},

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// script builds the history of one partition with three replicas. Every event takes a second.
+// script builds the history of one partition with three replicas, which cache writes. Every event takes a second.
 type script struct {
 	*History
 	clock Time
@@ -16,7 +16,8 @@ var only = Partition{Topic: "t"}
 func newScript(cleanup Cleanup) *script {
 	s := &script{}
 	s.History = New(func() Time { s.clock += time.Second; return s.clock })
-	s.AddTopic(only.Topic, cleanup, false)
+	s.AddTopic(only.Topic, cleanup)
+	s.CacheWrites(only.Topic)
 	s.Recovered(map[string]int{only.Topic: 3, Metadata.Topic: 3, Coordinators.Topic: 3})
 	return s
 }
@@ -133,10 +134,14 @@ func TestVerdicts(t *testing.T) {
 		{"Kafka commit lost", KeepAll, func(s *script) { s.kafkaOffset(5, true); s.kafkaOffset(-1, false) }, NoLoss},
 		{"Kafka commit lost with its coordinator", KeepAll, func(s *script) {
 			s.kafkaOffset(5, true)
-			s.Damage("a", Unflushed, Coordinators)
-			s.Damage("b", Unflushed, Coordinators)
+			s.damageCoordinators(Lost)
 			s.kafkaOffset(4, false)
 		}, ""},
+		{"Kafka commit lost in a power failure", KeepAll, func(s *script) {
+			s.kafkaOffset(5, true)
+			s.damageCoordinators(Unflushed)
+			s.kafkaOffset(4, false)
+		}, NoLoss},
 		{"records deleted", KeepAll, func(s *script) { s.ack(0); s.Trim(only, 1); s.readAll(s.ack(1)) }, ""},
 		{"too many records deleted", KeepAll, func(s *script) { s.ack(0); s.ack(1); s.Trim(only, 1); s.readAll() }, NoLoss},
 

@@ -22,7 +22,7 @@ type Damage uint8
 
 // The kinds of damage, from the mildest to the worst.
 const (
-	// Unflushed writes may be gone. That does not affect a persisted topic.
+	// Unflushed writes may be gone. That affects only a topic that caches writes.
 	Unflushed Damage = iota + 1
 	// Lost means that the copy is gone, or was replaced by an older one.
 	Lost
@@ -105,14 +105,14 @@ func (h *History) TearWrites(node string) {
 
 func (h *History) addDamage(node string, d Damage, p Partition) {
 	h.tornWrites[node] = h.tornWrites[node] || d == Unflushed
-	if d == Unflushed && h.topics[p.Topic].persisted {
+	if p == Coordinators && h.coordinatorStopped {
+		h.excuseCoordinators()
+	}
+	if !h.topics[p.Topic].harms(d) {
 		if h.damage[p][node] == Corrupt { // that may be the journal
 			h.assess(p, true)
 		}
 		return
-	}
-	if p == Coordinators && h.coordinatorStopped {
-		h.excuseCoordinators()
 	}
 	delete(h.onlySetAside, replica{node, p})
 	if d == Lost {
@@ -180,7 +180,7 @@ func count(copies map[string]Damage, d Damage) (n int) {
 // assess weakens the promise for a partition that is no longer intact, after an event that may or may not destroy data.
 func (h *History) assess(p Partition, destructive bool) {
 	copies, factor := h.damage[p], h.topics[p.Topic].factor
-	if len(copies) <= factor/2 {
+	if h.topics[p.Topic].survives(copies, factor) {
 		return
 	}
 	destroyed := maps.Clone(copies)
@@ -200,6 +200,7 @@ func (h *History) assess(p Partition, destructive bool) {
 	}
 	if p == Metadata {
 		e.cause = LostMetadata
+		h.forgetSwitches()
 	}
 	h.mayFail[p] = h.mayFail[p] || e.permanent || count(copies, Lost) >= factor
 	h.excuses = append(h.excuses, e)
@@ -254,6 +255,9 @@ func (h *History) Recovered(factors map[string]int) {
 	}
 	maps.DeleteFunc(h.damagedNodes, func(_ string, d Damage) bool { return d != Corrupt })
 	clear(h.damagedAt)
+	for _, t := range h.topics {
+		t.caching.minority = t.caching.majority
+	}
 	for name, factor := range factors {
 		h.topics[name].factor = factor
 	}

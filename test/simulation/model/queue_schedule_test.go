@@ -17,7 +17,7 @@ var (
 func newScheduleScript() *scheduleScript {
 	s := new(scheduleScript)
 	s.History = New(func() Time { return s.time })
-	s.AddTopic(queuePartition.Topic, KeepAll, false)
+	s.AddTopic(queuePartition.Topic, KeepAll)
 	s.AddQueue(Queue{Lock: 100, MaxDeliveries: 3})
 	for offset := range uint64(2) {
 		sent := s.Send(Send{Partition: queuePartition, Key: "k"})

@@ -72,7 +72,7 @@ func TestVerdictsOnQueues(t *testing.T) {
 		for ordered, want := range map[bool]Invariant{false: test.plain, true: test.ordered} {
 			s := new(queueScript)
 			s.History = New(func() Time { return s.time })
-			s.AddTopic(queuePartition.Topic, KeepAll, false)
+			s.AddTopic(queuePartition.Topic, KeepAll)
 			s.AddQueue(Queue{Lock: 100, MaxDeliveries: 3, Ordered: ordered, DeadLetters: Partition{Topic: "dead"}})
 			for offset := range uint64(2) {
 				s.Finish(s.Send(Send{Partition: queuePartition, Key: "k"}), Acknowledged, offset)

@@ -25,7 +25,7 @@ func TestRelativeCommandHasOneTarget(t *testing.T) {
 		"a group ignores retention":    {position: GroupOffset, cleanup: BySize, seen: []uint64{5, 7}, twice: true},
 	} {
 		h, p := New(func() Time { return 1 }), Partition{Topic: "t"}
-		h.AddTopic(p.Topic, c.cleanup, false)
+		h.AddTopic(p.Topic, c.cleanup)
 		h.Trim(p, c.otherTrim)
 		r := h.Relative(c.position, p, 0)
 		r.SawLogStart(c.logStart)

@@ -27,7 +27,7 @@ type namedSchema struct {
 
 // NewSchemas declares the registry's topic.
 func NewSchemas(h *History) *Schemas {
-	h.AddTopic(SchemaLog.Topic, KeepAll, true)
+	h.AddTopic(SchemaLog.Topic, KeepAll)
 	return &Schemas{h: h, ids: map[int]namedSchema{}, versions: map[int]int{}, deleted: map[string]bool{}}
 }
 

@@ -156,22 +156,10 @@ func (h *History) mayHaveLostEntries(by Time) bool {
 	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return !e.deliberate && e.span.From <= by })
 }
 
-// durable reports whether a transaction involves only persisted topics.
-func (h *History) durable(t *Transaction) bool {
-	return !slices.ContainsFunc(t.sends, func(s *Send) bool { return !h.topics[s.Partition.Topic].persisted }) &&
-		!slices.ContainsFunc(t.inputs, func(in input) bool { return !h.topics[in.partition.Topic].persisted })
-}
-
-// coordinatorMayForget reports whether a transaction's coordinator may have lost log entries within a span. A loss of unflushed writes
-// does not affect a durable transaction.
-func (h *History) coordinatorMayForget(t *Transaction, within Span) bool {
-	return h.forgottenBy(t, forever, within) != nil
-}
-
-// forgottenBy returns the first excuse for the loss of what a transaction's coordinator had committed by a time, or nil.
-func (h *History) forgottenBy(t *Transaction, committed Time, within Span) *excuse {
+// forgottenBy returns the first excuse for the loss of what the coordinators had committed by a time, or nil.
+func (h *History) forgottenBy(committed Time, within Span) *excuse {
 	for i, e := range h.excuses {
-		if e.applies(Coordinators, committed, within) && (!e.onlyUnflushed || !h.durable(t)) {
+		if e.applies(Coordinators, committed, within) {
 			return &h.excuses[i]
 		}
 	}
@@ -183,5 +171,5 @@ func (h *History) forgottenBy(t *Transaction, committed Time, within Span) *excu
 func (h *History) mayBeTorn(t *Transaction, by Time) bool { return h.tornBy(t, by) != nil }
 
 func (h *History) tornBy(t *Transaction, by Time) *excuse {
-	return h.forgottenBy(t, t.ended, Span{t.initialized, by})
+	return h.forgottenBy(t.ended, Span{t.initialized, by})
 }

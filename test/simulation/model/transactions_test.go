@@ -106,7 +106,7 @@ func seenAndHidden(then func(*script)) func(*script) {
 func readWithoutCommit(between func(*script)) func(*script) {
 	return func(s *script) {
 		m := s.write(s.begin(), 0)
-		s.damageCoordinators(Unflushed)
+		s.damageCoordinators(Lost)
 		between(s)
 		s.commit(s.begin(), Acknowledged)
 		s.readFinally(m)
@@ -136,15 +136,8 @@ func TestVerdictsOnTransactions(t *testing.T) {
 		{"committed", KeepAll, func(s *script) { t := s.begin(); m := s.write(t, 0); s.commit(t, Acknowledged); s.readFinally(m) }, ""},
 		{"marker on its way", KeepAll, func(s *script) { t := s.begin(); s.write(t, 0); s.commit(t, Acknowledged); s.readAll() }, ""},
 		{"committed and lost", KeepAll, committedAndLost(func(*script) {}), NoLoss},
-		{"decision lost", KeepAll, committedAndLost(func(s *script) { s.damageCoordinators(Unflushed) }), ""},
-		{"flushed decision lost", KeepAll, committedAndLost(func(s *script) {
-			s.topics[only.Topic].persisted = true
-			s.damageCoordinators(Unflushed)
-		}), NoLoss},
-		{"flushed decision lost with the disks", KeepAll, committedAndLost(func(s *script) {
-			s.topics[only.Topic].persisted = true
-			s.damageCoordinators(Lost)
-		}), ""},
+		{"decision lost in a power failure", KeepAll, committedAndLost(func(s *script) { s.damageCoordinators(Unflushed) }), NoLoss},
+		{"decision lost with the disks", KeepAll, committedAndLost(func(s *script) { s.damageCoordinators(Lost) }), ""},
 		{"corrupt marker", KeepAll, seenAndHidden(func(*script) {}), NoLoss},
 		{"corrupt marker reported", KeepAll, seenAndHidden(func(s *script) { s.MarkerLost("") }), ""},
 		{"committed with its producer's next one", KeepAll, readWithoutCommit(func(*script) {}), ""},
@@ -245,7 +238,8 @@ func TestVerdictsOnTransactions(t *testing.T) {
 			s.Read(Read{Partition: only, Span: Span{s.now(), s.now()}, Records: []Record{{1, 1}}})
 		}), NoStall},
 		{"outcome forgotten", KeepAll, func(s *script) { s.Reset(only); s.MarkerLost("") }, TransactionsEnd},
-		{"outcome forgotten after a loss", KeepAll, func(s *script) { s.damageCoordinators(Unflushed); s.MarkerLost("") }, ""},
+		{"outcome forgotten after a loss", KeepAll, func(s *script) { s.damageCoordinators(Lost); s.MarkerLost("") }, ""},
+		{"outcome forgotten in a power failure", KeepAll, func(s *script) { s.damageCoordinators(Unflushed); s.MarkerLost("") }, TransactionsEnd},
 
 		{"aborted and compacted", Compacted, func(s *script) { s.write(s.begin(), 0); s.readUncommitted() }, ""},
 		{"superseded by an aborted value", Compacted, func(s *script) {
@@ -264,7 +258,7 @@ func TestVerdictsOnTransactions(t *testing.T) {
 		{"processed twice after a loss", KeepAll, func(s *script) {
 			m := s.ack(0)
 			s.process(Acknowledged, m)
-			s.damageCoordinators(Unflushed)
+			s.damageCoordinators(Lost)
 			s.process(Acknowledged, m)
 		}, ""},
 		{"offset of an aborted transaction", KeepAll, func(s *script) {
@@ -290,7 +284,7 @@ func TestVerdictsOnTransactions(t *testing.T) {
 		{"aborted input", KeepAll, func(s *script) { s.write(s.begin(), 0); s.process(Acknowledged, s.ack(2)) }, ""},
 	} {
 		s := newScript(tt.cleanup)
-		s.AddTopic(other.Topic, KeepAll, false)
+		s.AddTopic(other.Topic, KeepAll)
 		tt.events(s)
 		if v := s.Check(); v == nil && tt.want != "" || v != nil && v.Invariant != tt.want {
 			t.Errorf("%s: got %v, want %q", tt.name, v, tt.want)

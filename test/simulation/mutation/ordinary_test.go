@@ -78,8 +78,13 @@ var ordinaryTests = map[string]map[string]string{
 		"unreadable-is-old":       "TestUnreadableEndOfSealedSegmentIsNotForgotten",
 	},
 	"internal/testkit/sim": {
-		"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters",
-		"move-ends-early":         "TestGrowthWaitsForNewVoter",
+		"caches-before-mark":              "TestDurability",
+		"flushed-replica-is-suspect":      "TestDurability",
+		"killed-log-counts-as-flushed":    "TestDurability",
+		"mark-removed-before-flush":       "TestDurability",
+		"old-directory-counts-as-flushed": "TestDurability",
+		"members-ahead-of-commit":         "TestSurvivorWithOldCheckpointFillsEmptyVoters",
+		"move-ends-early":                 "TestGrowthWaitsForNewVoter",
 	},
 	"test/integration/access": {
 		"missed-revocation-forgotten": "TestNodeThatMissedARevocationServesNoUserUntilItHasCaughtUp",
