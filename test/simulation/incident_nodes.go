@@ -42,9 +42,9 @@ func stopSoleReplica(s *scene) {
 	s.diagnose(silenceLimit, func(f finding) bool { return f.kind == diagnosis.NodeDown && f.Node == n.name })
 }
 
-// keepNodeDownAfterPowerFailure loses no data, but the nodes cannot know that. A majority runs, and yet the coordinators wait.
+// keepNodeDownAfterPowerFailure loses no data, but a topic that caches writes cannot know that. A majority runs, and yet it waits.
 func keepNodeDownAfterPowerFailure(s *scene) {
-	late := pick(s.rng, s.coordinatorHolders()...)
+	late := pick(s.rng, s.holders...)
 	defer late.kill()()
 	release := killAll(s.members())
 	for _, n := range s.members() {

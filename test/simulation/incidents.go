@@ -28,6 +28,8 @@ type incident struct {
 	nodes int
 	// replicas is the topic's replication factor; 0 = any.
 	replicas int
+	// caches gives the topic write.caching.
+	caches bool
 	// run causes the fault, calls scene.diagnose, and follows the advice.
 	run func(*scene)
 }
@@ -36,7 +38,7 @@ type incident struct {
 var incidents = []incident{
 	{name: "majority down", run: stopMajority},
 	{name: "sole replica down", nodes: 3, replicas: 1, run: stopSoleReplica},
-	{name: "node down after a power failure", nodes: 3, replicas: 3, run: keepNodeDownAfterPowerFailure},
+	{name: "node down after a power failure", nodes: 3, replicas: 3, caches: true, run: keepNodeDownAfterPowerFailure},
 	{name: "full disks", run: keepDisksFull},
 	{name: "hung disks", run: keepDisksHung},
 	{name: "storage errors", run: keepWritesFailing},
@@ -111,7 +113,7 @@ func (s *scene) createTopic() {
 		factor = 1 + s.rng.IntN(min(3, len(s.members())))
 	}
 	s.insist("create the incident's topic", func(ctx context.Context, c *client.Client) error {
-		config := client.TopicConfig{Partitions: 1, ReplicationFactor: uint32(factor), Persisted: true}
+		config := client.TopicConfig{Partitions: 1, ReplicationFactor: uint32(factor), WriteCaching: s.row.caches}
 		t, err := c.EnsureTopic(ctx, incidentName, incidentName, config)
 		if err != nil {
 			return err
