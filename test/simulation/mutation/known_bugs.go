@@ -114,7 +114,7 @@ var knownBugs = []bug{
 	// After a power loss, a missing directory is taken for one that was never flushed.
 	{"missing-directory-after-power-loss", []edit{
 		{"internal/replica/members.go", "if !h.HasVoted(cfg.ID) {",
-			"if !h.HasVoted(cfg.ID) || h.dir.Suspects.Of(cfg.ID) == nodedir.TailLost && planted {"},
+			"if !h.HasVoted(cfg.ID) || (h.dir.Suspects.Of(cfg.ID) == nodedir.TailLost || h.dir.Suspects.Torn(cfg.ID)) && planted {"},
 	}},
 	// Two emptied founders start a second cluster, whose log Raft mixes with the survivor's.
 	{"two-lost-disks", []edit{
