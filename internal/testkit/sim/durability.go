@@ -17,7 +17,9 @@ import (
 // number of nodes lose power. It runs on the catalog and the state machine of the membership changes, but moves nothing.
 
 // durabilityFaults are the faults beside the power failures during a switch or an upgrade. None of them destroys flushed data.
-var durabilityFaults = []string{"kill", "kill", "power", "blackout", "restart", "pause", "slow disk", "isolation", "cut", "loss", "transfers"}
+var durabilityFaults = []string{
+	"kill", "kill", "power", "blackout", "restart", "pause", "slow disk", "isolation", "cut", "loss", "transfers",
+}
 
 // switches is the operator, and what each replica has promised.
 type switches struct {
