@@ -46,7 +46,8 @@
 //   - membership.Config says which replicas exist, and Mover changes that.
 //   - lag.Tracker tells a leader which followers have caught up, and which are out of sync (in_sync.go).
 //   - recovery.Machine keeps a replica that may have lost acknowledged data from voting until it has resynchronized. Package nodedir
-//     detects such a loss at startup, for example a reboot without a graceful shutdown. A killed process loses nothing.
+//     detects such a loss at startup, for example a reboot without a graceful shutdown. A killed process loses nothing, and nor does a
+//     replica that flushes its writes (durability.go).
 //   - snapshot.Sender and snapshot.Receiver copy a checkpoint and segments to a replica that needs entries which the log no longer has.
 //   - groupFiles opens and replaces the files, and repairer fixes corrupt ranges with data from other replicas (suspend.go).
 //
@@ -85,11 +86,11 @@
 //     have been.
 //   - A waiter is bound to (index, term) of the entry that carries its request. An entry of another term at that index
 //     never completes it.
-//   - Nothing is acknowledged before the write (and for persisted groups the flush) that raft waits for is done; a write that failed on a
+//   - Nothing is acknowledged before its write is done and, unless the caching mark is stored, flushed; a write that failed on a
 //     full disk is retried, never skipped, so the log on disk is always a prefix of raft's. Only a snapshot can replace such writes, and
 //     raft restarts from it.
 //   - After a failed flush nothing is known of the file: the group is fenced, other groups go on. A flush of the whole
-//     volume is one of all groups that depend on it. A fenced group resumes only from its files, and as a suspect if a flush has failed.
+//     volume is one of all groups that depend on it. A fenced group resumes only from its files.
 //   - Terms and votes are flushed before anything that depends on them leaves the node.
 //   - While a replica is bound by a promise to its leader it grants no vote to another replica, and asks for none, unless the leader tells
 //     it to. A leader that may have told it to has no lease.
