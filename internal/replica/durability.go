@@ -47,9 +47,12 @@ func (g *Group) SetPersisted(persisted bool) {
 	}
 }
 
-// AwaitPersisted waits until a value of SetPersisted is in effect, also for earlier writes and after a power failure.
+// AwaitPersisted waits until a value of SetPersisted is in effect, also for earlier writes and after a power failure. A suspect
+// replica is not persisted, since it may lack writes that it has acknowledged.
 func (g *Group) AwaitPersisted(ctx context.Context, persisted bool) error {
-	return g.wait(ctx, func() bool { return g.persisted.Load() == persisted && g.mark.Load() == markFor(persisted) })
+	return g.wait(ctx, func() bool {
+		return g.persisted.Load() == persisted && g.mark.Load() == markFor(persisted) && !(persisted && g.Suspect())
+	})
 }
 
 func markFor(persisted bool) uint32 {

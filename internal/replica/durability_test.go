@@ -444,3 +444,22 @@ func TestTruncatedLeaderConfirmsNobody(t *testing.T) {
 	s.leader(gapGroup)
 	s.expectTruncations(2)
 }
+
+func TestSuspectReplicaConfirmsNoSwitch(t *testing.T) {
+	s := &gapStage{stage: newStage(t, 3, gapGroup)}
+	s.write(s.leader(gapGroup), gapGroup, 1)
+	n := s.nodes[0]
+	s.losePower(n)
+	s.isolate(n, true)
+	n.start()
+	n.groups[gapGroup].SetPersisted(true)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	confirms := func() bool { return n.groups[gapGroup].AwaitPersisted(ctx, true) == nil }
+	s.pass(10 * stageTick)
+	if confirms() {
+		t.Fatal("a replica that may have lost its writes counts as persisted")
+	}
+	s.isolate(n, false)
+	s.until("confirmation", 100*stageTick, confirms)
+}

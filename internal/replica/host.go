@@ -105,7 +105,8 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := replayJournal(c, h.dir, h.parallel(flushParallel)); err != nil {
+	unreplayed, err := replayJournal(c, h.dir, h.parallel(flushParallel))
+	if err != nil {
 		return nil, errors.Join(err, h.dir.Close(false))
 	}
 	h.run = h.dir.Identity().Run
@@ -125,7 +126,11 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	h.inheritLogs()
 	h.cfg.Memory[memory.Indexes].Counted(h.handles.IndexBytes)
 	h.gate = newGate(c)
-	h.journal = newHostJournal(h)
+	h.journal, err = newHostJournal(h, unreplayed)
+	if err != nil {
+		h.die()
+		return nil, errors.Join(err, h.handles.Close(), h.dir.Close(false))
+	}
 	h.votes = newVotesWriter(h.dir.Votes)
 	h.suspicions = newBacklog[suspicionNote]()
 	h.stalls = loglimit.New(5, time.Minute)

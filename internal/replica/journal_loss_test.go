@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
-// TestFailedReplayRestoresOtherLogs: if one segment cannot be written, the node starts only after the journal is moved away. That must
+// TestFailedReplayRestoresOtherLogs: if one segment cannot be written, an operator may move the journal away. That must
 // cost the other partitions nothing, and sole replicas must accept writes again.
 func TestFailedReplayRestoresOtherLogs(t *testing.T) {
 	fs := vfs.NewMem(1)
@@ -45,4 +45,42 @@ func TestFailedReplayRestoresOtherLogs(t *testing.T) {
 		}
 	}
 	h.write(1)
+}
+
+// A log that cannot take its records keeps only its own replica from starting, and loses nothing if the error ends.
+func TestFailedReplayDelaysOnlyItsLog(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		fs := vfs.NewMem(1)
+		h := openJournalHost(t, fs, testBoot)
+		h.startGroups()
+		h.write(6)
+		failing := h.groups[0].cfg
+		disk := &brokenDisk{Mem: fs.CrashClone(1), dir: failing.Dir + "/", kinds: []vfs.OpKind{vfs.OpWrite}, err: syscall.EIO}
+		h = openJournalHost(t, disk.mount(), "boot-2")
+		if _, err := h.StartGroup(t.Context(), failing); !errors.Is(err, errUnreadableAlone) {
+			t.Fatalf("the start of its group returned %v", err)
+		}
+		other, _ := h.startGroup(1, true)
+		h.groups = []*Group{other}
+		h.turns()
+		h.write(30)
+		disk.err = nil
+		if restarts {
+			h = openJournalHost(t, disk.CrashClone(2), "boot-3")
+			other, _ = h.startGroup(1, true)
+		}
+		_, m := h.startGroup(0, true)
+		h.groups = []*Group{other}
+		h.turns()
+		h.write(2)
+		if got := m.list(); !slices.Equal(got, upTo(6)) {
+			t.Errorf("the group has %v", got)
+		}
+		if got := other.machine.(*listMachine).list(); !slices.Equal(got, slices.Concat(upTo(6), upTo(30), upTo(2))) {
+			t.Errorf("the other group has %v", got)
+		}
+		if !h.journal.Stats().Active {
+			t.Error("the journal has not resumed")
+		}
+	}
 }

@@ -142,7 +142,8 @@ func TestFailedJournalCheckpointFencesIdleGroup(t *testing.T) {
 	}
 }
 
-// TestLostJournalMakesReplicasSuspect: a persisted replica is not suspect after a power failure, so it must learn that flushed entries are gone.
+// TestLostJournalMakesReplicasSuspect: a persisted replica is not suspect after a power failure, so it must learn that flushed entries
+// are gone.
 func TestLostJournalMakesReplicasSuspect(t *testing.T) {
 	fs := vfs.NewMem(1)
 	h := openJournalHost(t, fs, testBoot)

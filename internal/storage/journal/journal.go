@@ -84,6 +84,7 @@ type Journal struct {
 	demand  int64 // writes since the last attempt
 	guards  uint64
 	open    *batch // collects entries while the previous one is written
+	spare   batch  // empty lists for the next one
 	writing bool
 	// Sector numbers: reusable <= tail <= head <= next.
 	reusable uint64 // the tail according to the newest durable batch
@@ -187,7 +188,9 @@ func (j *Journal) commit() bool {
 		return b.durable
 	}
 	defer j.written.Broadcast()
-	j.open = new(batch)
+	j.open = &batch{records: j.spare.records, flushes: j.spare.flushes}
+	j.spare = batch{}
+	defer j.recycle(b)
 	if j.state != active {
 		b.done = true
 		return false
@@ -221,6 +224,13 @@ func (j *Journal) commit() bool {
 		j.wake()
 	}
 	return true
+}
+
+// recycle takes the lists of a batch that is done, whose waiters read only its outcome. It requires j.mu.
+func (j *Journal) recycle(b *batch) {
+	clear(b.records)
+	clear(b.flushes)
+	j.spare = batch{records: b.records[:0], flushes: b.flushes[:0]}
 }
 
 func (j *Journal) write(b *batch, first, tail uint64) error {

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -14,32 +15,50 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
-// byFile returns the records whose guards exist, by the path of their file.
-func byFile(fs vfs.FS, dir string, records []Record) (map[string][]Record, error) {
-	files, guarded := map[string][]Record{}, map[string]bool{}
+// byFile returns the records whose guards exist, by the path of their file. Those whose guards cannot be checked have failed.
+func byFile(fs vfs.FS, dir string, records []Record) (files map[string][]Record, failed *ReplayError) {
+	files, failed = map[string][]Record{}, new(ReplayError)
+	guards := map[string]error{}
 	for _, r := range records {
-		exists, known := guarded[r.Guard]
+		err, known := guards[r.Guard]
 		if !known {
-			_, err := fs.Stat(filepath.Join(dir, r.Guard))
-			if err != nil && !vfs.IsNotExist(err) {
-				return nil, err
-			}
-			exists = err == nil
-			guarded[r.Guard] = exists
+			_, err = fs.Stat(filepath.Join(dir, r.Guard))
+			guards[r.Guard] = err
 		}
-		if exists {
+		switch {
+		case err == nil:
 			path := filepath.Join(dir, r.File)
 			files[path] = append(files[path], r)
+		case !vfs.IsNotExist(err):
+			failed.add(err, r)
 		}
 	}
-	return files, nil
+	return files, failed
 }
+
+// ReplayError says that the records of some files could not be replayed. All others are durable in their files.
+type ReplayError struct {
+	Records []Record // of those files, oldest first
+	Err     error    // of one of them
+}
+
+func (e *ReplayError) add(err error, records ...Record) {
+	e.Records = append(e.Records, records...)
+	e.Err = err
+}
+
+// Error implements error.
+func (e *ReplayError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *ReplayError) Unwrap() error { return e.Err }
 
 // Replay writes records to their files and flushes those, so many at a time. It may be repeated after an error or a crash.
 func Replay(fs vfs.FS, dir string, records []Record, parallel int) error {
-	files, err := byFile(fs, dir, records)
-	if err == nil {
-		err = replayFiles(fs, dir, files, parallel)
+	files, failed := byFile(fs, dir, records)
+	err := replayFiles(fs, dir, files, parallel, failed)
+	if err == nil && failed.Err != nil {
+		err = failed
 	}
 	if err != nil {
 		return fmt.Errorf("replay journal: %w", err)
@@ -47,8 +66,8 @@ func Replay(fs vfs.FS, dir string, records []Record, parallel int) error {
 	return nil
 }
 
-// replayFiles lets many files share one flush of their volume, where that is possible.
-func replayFiles(fs vfs.FS, dir string, files map[string][]Record, parallel int) error {
+// replayFiles lets many files share one flush of their volume, where that is possible. It returns only the error of that flush.
+func replayFiles(fs vfs.FS, dir string, files map[string][]Record, parallel int, failed *ReplayError) error {
 	var volume vfs.Volume
 	if len(files) >= vfs.ManyFlushes {
 		v, err := fs.OpenVolume(dir)
@@ -59,13 +78,23 @@ func replayFiles(fs vfs.FS, dir string, files map[string][]Record, parallel int)
 	}
 	var replays errgroup.Group
 	replays.SetLimit(parallel)
-	for _, path := range slices.Sorted(maps.Keys(files)) {
+	paths := slices.Sorted(maps.Keys(files))
+	errs := make([]error, len(paths))
+	for i, path := range paths {
 		flush := volume == nil || !volume.Has(filepath.Dir(path))
-		replays.Go(func() error { return replayFile(fs, path, files[path], flush) })
+		replays.Go(func() error {
+			errs[i] = replayFile(fs, path, files[path], flush)
+			return nil
+		})
 	}
-	err := replays.Wait()
-	if err != nil || volume == nil {
-		return err
+	_ = replays.Wait() // each file has its own outcome
+	for i, err := range errs {
+		if err != nil {
+			failed.add(err, files[paths[i]]...)
+		}
+	}
+	if volume == nil {
+		return nil
 	}
 	return volume.Sync()
 }
@@ -87,7 +116,8 @@ func replayFile(fs vfs.FS, path string, records []Record, flush bool) (err error
 				return err
 			}
 		}
-		if _, err := f.WritevAt(r.Data, r.Offset); err != nil {
+		// Overwriting needs free space on a copy-on-write file system, but after a mere kill the bytes are there.
+		if _, err := f.WritevAt(r.Data, r.Offset); err != nil && !(vfs.IsDiskFull(err) && holds(f, r)) {
 			return err
 		}
 	}
@@ -97,10 +127,17 @@ func replayFile(fs vfs.FS, path string, records []Record, flush bool) (err error
 	return f.Datasync()
 }
 
+// holds reports whether a file has the bytes of a record.
+func holds(f vfs.File, r Record) bool {
+	found := make([]byte, r.dataBytes())
+	_, err := f.ReadAt(found, r.Offset)
+	return err == nil && bytes.Equal(found, bytes.Join(r.Data, nil))
+}
+
 // Overlay returns a file system in which files that are opened for reading look as if the records had been replayed.
 func Overlay(fs vfs.FS, dir string, records []Record) (vfs.FS, error) {
-	files, err := byFile(fs, dir, records)
-	return overlayFS{fs, files}, err
+	files, failed := byFile(fs, dir, records)
+	return overlayFS{fs, files}, failed.Err
 }
 
 type overlayFS struct {

@@ -1,7 +1,10 @@
 package journal
 
 import (
+	"fmt"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 )
 
@@ -34,6 +37,39 @@ func (j *Journal) Restore(dir string, lost func(*CorruptError) error) error {
 	if err != nil {
 		return err
 	}
+	j.forget(guards)
+	return nil
+}
+
+// Inherit replaces the first Maintain if the replay at the start has failed for some records. The earlier process's journal then stays,
+// and takes no more records, until Restore or Abandon has dealt with those.
+func (j *Journal) Inherit(unreplayed []Record) (err error) {
+	j.file, err = j.cfg.FS.OpenFile(filepath.Join(j.cfg.Dir, FileName), os.O_RDONLY)
+	if err != nil {
+		return fmt.Errorf("open journal: %w", err)
+	}
+	j.contents = &Contents{Records: unreplayed}
+	j.state = retained
+	j.stats.Failed = true
+	byGuard := map[string][]Record{}
+	for _, r := range unreplayed {
+		byGuard[r.Guard] = append(byGuard[r.Guard], r)
+	}
+	for guard, own := range byGuard {
+		j.pending[guard] = source{flush: func() error { return Replay(j.cfg.FS, j.cfg.Dir, own, 1) }}
+	}
+	return nil
+}
+
+// Abandon gives up the records that Restore could not write. Their owner must remove its guards before it changes a file.
+func (j *Journal) Abandon(dir string) {
+	j.maintaining <- struct{}{}
+	defer func() { <-j.maintaining }()
+	j.forget(j.guardsIn(dir))
+}
+
+// forget drops the records of some guards, and lets a retained journal try its removal again.
+func (j *Journal) forget(guards []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, guard := range guards {
@@ -43,7 +79,6 @@ func (j *Journal) Restore(dir string, lost func(*CorruptError) error) error {
 		j.state = broken
 		j.wake()
 	}
-	return nil
 }
 
 // guardsIn returns the guards of a directory whose records are still needed.

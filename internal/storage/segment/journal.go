@@ -55,86 +55,9 @@ func (r *appendRun) add(w *Write) {
 	r.end += w.bytes
 }
 
-// commitLogs makes the writes of a round durable, which are done. index has the position of each log in logs.
-func commitLogs(logs []logSync, index map[*Log]int, ws []*Write, parallel int) {
-	var j *journal.Journal
-	for i := 0; i < len(logs) && j == nil; i++ {
-		j = logs[i].l.o.Journal
-	}
-	if j == nil {
-		syncRound(logs, parallel)
-		return
-	}
-	runs := make([]appendRun, len(logs))
-	for _, w := range ws {
-		if i, ok := index[w.l]; ok {
-			runs[i].add(w)
-		}
-	}
-	journaled, entries := selectJournaled(j, logs, runs)
-	if len(journaled) == 0 {
-		syncRound(logs, parallel)
-		return
-	}
-	var direct []logSync
-	for i, g := range logs {
-		if _, found := slices.BinarySearch(journaled, i); !found {
-			direct = append(direct, g)
-		}
-	}
-	var rest []logSync
-	steps := [...]func(){
-		func() {
-			var durable bool
-			logs[0].count(func() { durable = j.Append(entries) })
-			for _, i := range journaled {
-				if durable {
-					logs[i].l.journaled.end = runs[i].end
-				} else {
-					rest = append(rest, logs[i])
-				}
-			}
-			syncRound(rest, parallel)
-		},
-		func() { syncRound(direct, parallel) },
-	}
-	atOnce(1+min(len(direct), 1), parallel, func(i int) { steps[i]() })
-	for _, g := range append(direct, rest...) {
-		logs[index[g.l]].err = g.err
-	}
-}
-
-// selectJournaled returns the positions of the logs whose runs go to the journal, ascending, and their entries.
-func selectJournaled(j *journal.Journal, logs []logSync, runs []appendRun) (selected []int, entries []journal.Entry) {
-	var small []int
-	for i := range runs {
-		if !runs[i].direct && logs[i].l.o.Journal == j {
-			small = append(small, i)
-		}
-	}
-	if !j.Ready(len(small)) {
-		return nil, nil
-	}
-	for i := range logs {
-		if g := &logs[i]; g.l.o.Journal == j && g.l.journaled == nil {
-			g.count(g.l.createGuard) // this round's flush of the log makes it durable
-		}
-	}
-	selected, entries = small[:0], make([]journal.Entry, 0, len(small))
-	for _, i := range small {
-		if e, ok := logs[i].l.journalEntry(&runs[i]); ok {
-			selected, entries = append(selected, i), append(entries, e)
-		}
-	}
-	return selected, entries
-}
-
 // journalEntry returns the entry for a run, provided that everything before the run is flushed or journaled.
 func (l *Log) journalEntry(r *appendRun) (journal.Entry, bool) {
 	st := l.journaled
-	if st == nil {
-		return journal.Entry{}, false
-	}
 	if st.s != r.s {
 		st.s, st.end = r.s, 0
 		st.file, _ = l.o.Journal.Relative(r.s.path + logSuffix)

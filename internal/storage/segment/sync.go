@@ -100,20 +100,6 @@ func (g *logSync) count(operation func()) {
 
 func (l *Log) beginWait() vfs.RunningOp { return l.o.Waits.Begin(uint32(l.o.Group)) }
 
-// syncRound is syncLogs for a round of Flush, which must be short however many logs it has.
-func syncRound(logs []logSync, parallel int) {
-	flushes := 0
-	for _, g := range logs {
-		g.l.mu.RLock()
-		flushes += len(g.l.dirty) + len(g.l.dirtyDir)
-		g.l.mu.RUnlock()
-	}
-	if flushes > 0 {
-		logs[0].l.o.Handles.ExpectFlushes(flushes)
-	}
-	syncLogs(logs, parallel)
-}
-
 // syncLogs flushes logs of one node, with so many files at a time, and each directory once.
 func syncLogs(logs []logSync, parallel int) {
 	var jobs []syncJob
@@ -291,46 +277,6 @@ func (l *Log) takePins() (pins []*handle) {
 		}
 	}
 	return pins
-}
-
-// Flush is one flush round: it does all writes, in order, then flushes every
-// file that they touched once, at most parallel files at a time, or the journal
-// in their place (journal.go). Each write's outcome is its Err; the result is
-// the first of them.
-func Flush(ws []*Write, parallel int) error {
-	var logs []logSync
-	seen := make(map[*Log]int, len(ws))
-	for i := 0; i < len(ws); {
-		w := ws[i]
-		i += writeNext(ws[i:])
-		if _, ok := seen[w.l]; !ok && w.err == nil {
-			seen[w.l] = len(logs)
-			logs = append(logs, logSync{l: w.l, awaited: true})
-		}
-	}
-	commitLogs(logs, seen, ws, parallel)
-	var first error
-	for _, w := range ws {
-		if i, ok := seen[w.l]; ok && w.err == nil {
-			w.err = logs[i].err
-		}
-		if first == nil {
-			first = w.err
-		}
-	}
-	return first
-}
-
-// writeNext does the first of some writes, with those that the same call can do, and returns their number.
-func writeNext(ws []*Write) int {
-	w := ws[0]
-	defer w.l.beginWait().End()
-	if n := together(ws); n > 0 {
-		return n
-	}
-	w.flushed = true
-	_ = w.Do() // it keeps its outcome
-	return 1
 }
 
 // atOnce does n things on a few goroutines and waits for them.
