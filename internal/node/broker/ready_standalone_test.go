@@ -28,6 +28,8 @@ func TestStandaloneNodeWithFencedPartitionIsReady(t *testing.T) {
 	}
 	p := r.root()
 	stream, topic := p.topicOf(1)
+	batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("flushed only in the journal")}})
+	p.want(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch}, 0)
 	broken.Store(true)
 	p.want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic}, wire.ErrCannotSyncFile)
 	until(t, "the partition is fenced", r.parts.Running()[0].Fenced)

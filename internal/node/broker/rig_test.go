@@ -68,6 +68,7 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	var err error
 	hostConfig := replica.Config{FS: fs, Dir: "/node", NodeID: 1, BootID: bootID, Clock: clk, Shards: 1, BallastBytes: -1}
 	hostConfig.Transport = &r.links
+	hostConfig.JournalBytes = 256 << 10
 	if r.host, err = replica.Open(ctx, hostConfig); err != nil {
 		t.Fatal(err)
 	}

@@ -141,7 +141,7 @@ func TestFiguresOfPartitionsThatStart(t *testing.T) {
 	})
 }
 
-// Partitions whose first entry is not on the disk yet have no leader, and hold up nobody.
+// Partitions whose first entry is not on the disk yet have no leader, and keep no other partition from opening its log.
 func TestStartsOnASlowDisk(t *testing.T) {
 	goOn := make(chan struct{})
 	slow := vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
@@ -157,13 +157,15 @@ func TestStartsOnASlowDisk(t *testing.T) {
 	if _, err := p.do(&wire.CreateStream{Name: "s"}); err != nil {
 		t.Fatal(err)
 	}
-	flushed := wire.Options{}.Set(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))
-	create := &wire.CreateTopic{Stream: wire.Name("s"), Name: "slow", PartitionsCount: uint32(r.parts.cfg.Workers), Options: flushed}
+	create := &wire.CreateTopic{Stream: wire.Name("s"), Name: "slow", PartitionsCount: uint32(r.parts.cfg.Workers)}
 	if _, err := p.do(create); err != nil {
 		t.Fatal(err)
 	}
-	for i := range 10 {
-		p.startsSoon(fmt.Sprint("t", i))
+	if _, err := p.do(&wire.CreateTopic{Stream: wire.Name("s"), Name: "next", PartitionsCount: 10}); err != nil {
+		t.Fatal(err)
+	}
+	for _, mp := range r.machine.Catalog().Partitions() {
+		until(t, "an open log", func() bool { return r.parts.cfg.Host.Group(mp.Group()) != nil })
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/storage/journal"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 )
@@ -91,8 +92,27 @@ func (f *Fleet) ReadFile(i int, name string) []byte {
 
 func (f *Fleet) FlipBits(i int, name string, at int64, mask byte) {
 	f.T.Helper()
+	if f.Running[i] == nil && strings.HasSuffix(name, ".log") {
+		f.EmptyJournal(i)
+	}
 	if !f.Disks[i].Corrupt(name, at, mask) {
 		f.T.Fatalf("%s on n%d has no byte %d", name, i, at)
+	}
+}
+
+// EmptyJournal moves the records of a killed node's journal to their segments, so that its next start repairs no damage to those.
+func (f *Fleet) EmptyJournal(i int) {
+	f.T.Helper()
+	const header = 4096
+	disk, file := f.Disks[i], filepath.Join(DataDir, journal.FileName)
+	found, err := journal.Read(disk, DataDir)
+	if err == nil && len(found.Records) > 0 {
+		content := f.ReadFile(i, file)
+		clear(content[header:])
+		err = errors.Join(journal.Replay(disk, DataDir, found.Records, 1), vfs.ReplaceFile(disk, file, content))
+	}
+	if err != nil {
+		f.T.Fatal(err)
 	}
 }
 
@@ -104,9 +124,16 @@ func (f *Fleet) ReplaceWithFile(i int, dir string) {
 	}
 }
 
-// Stored counts the messages of a node's first partition that a file system has.
+// Stored counts the messages of a node's first partition that a file system has, in its segments or in the journal.
 func Stored(t *testing.T, fs vfs.FS, dir string) (n uint32) {
 	t.Helper()
+	found, err := journal.Read(fs, dir)
+	if err == nil {
+		fs, err = journal.Overlay(fs, dir, found.Records)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	dir = filepath.Join(dir, "streams", "0", "topics", "0", "partitions")
 	parts, err := fs.List(dir)
 	if err != nil {

@@ -25,9 +25,10 @@ import (
 const restartTime = 5 * time.Millisecond
 
 const (
-	joinSecret  = "a secret of at least thirty-two bytes"
-	DataDir     = "/data"
-	MetadataDir = "metadata" // within a data directory
+	joinSecret   = "a secret of at least thirty-two bytes"
+	DataDir      = "/data"
+	JournalBytes = 256 << 10
+	MetadataDir  = "metadata" // within a data directory
 )
 
 // Fleet is a set of machines with an in-memory network and disks. Machine i has the address 127.0.0.i and runs the node ni.
@@ -111,7 +112,7 @@ func (f *Fleet) Try(i int, changes ...func(*server.Config)) error {
 	}
 	p := &simprocess.Process{Network: f.Net, Host: HostOf(i)}
 	m := machine.Machine{FS: f.mount(i, p), Clients: f.Listen(i, 8090), Dial: f.peerDialer(i, p), BootID: "boot", Skew: f.Skew[i]}
-	m.JournalBytes = 256 << 10
+	m.JournalBytes = JournalBytes
 	m.DialIssuer = p.Dial
 	if cfg.Cluster.Enabled {
 		m.Peers = f.Listen(i, 18090)

@@ -76,6 +76,8 @@ func (r *tour) visitTopics() {
 		return &wire.ConfigureKafkaTopic{Name: topic, Configs: []wire.ConfigChange{{Name: "retention.ms", Value: millis}}}
 	}
 	r.ask(retain("s.t", "3600000"), new(wire.KafkaTopicChange), "ID")
+	flush := wire.ConfigChange{Name: wire.OptWriteCaching, Value: "false"}
+	r.ask(&wire.ConfigureKafkaTopic{Name: "s.t", Configs: []wire.ConfigChange{flush}}, new(wire.KafkaTopicChange), "ID")
 	preview := retain("s.t", "1800000")
 	preview.DryRun, preview.Preview = true, new(wire.Preview)
 	r.ask(preview, new(wire.KafkaTopicChange))

@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/storage/journal"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/server"
@@ -112,7 +113,7 @@ func nodeAdvice() []adviceCase {
 				o.run("partition recover")
 			},
 		}},
-		{diagnosis.PartitionOffline, "__consumer_offsets/2", 3, breakCoordinatorAfterPowerFailure, remedies{
+		{diagnosis.PartitionOffline, "__consumer_offsets/2", 3, breakCoordinatorAfterLostJournals, remedies{
 			"partition recover": func(o *operator) {
 				o.runbook("WhippetCoordinatorOffline", "recover it").inspect("cluster health", "__consumer_offsets/2")
 				o.inspect("partition recover kafka __consumer_offsets 2 --dry-run", "n3 may have a better copy")
@@ -210,6 +211,7 @@ func (o *operator) setFactor(replicas int) {
 }
 
 func cutPowerAndLoseThird(o *operator) {
+	o.whippet("topic alter-config s.t --set write.caching=true")
 	o.sendRecords(1)
 	for node := 1; node <= 3; node++ {
 		o.Kill(node)
@@ -219,14 +221,15 @@ func cutPowerAndLoseThird(o *operator) {
 	o.Restart(2)
 }
 
-// breakCoordinatorAfterPowerFailure leaves two suspect replicas. They wait for the third, whose log is unreadable.
-func breakCoordinatorAfterPowerFailure(o *operator) {
+// breakCoordinatorAfterLostJournals leaves two suspect replicas. They wait for the third, whose log is unreadable.
+func breakCoordinatorAfterLostJournals(o *operator) {
 	o.sendRecords(1)
 	o.runOnce(o.ctx, "g", noLimit, time.Minute)
-	for node := 1; node <= 3; node++ {
+	for node := 1; node <= 2; node++ {
 		o.Kill(node)
-		o.Disks[node] = o.Disks[node].RemountClone(1)
+		o.Must(o.Disks[node].Remove(journalFile))
 	}
+	o.Stop(3)
 	o.Disks[3].BreakSector(o.Only(3, "coordinators/2-*/*/*.log"), 0)
 	for node := 1; node <= 3; node++ {
 		o.Restart(node)
@@ -264,6 +267,8 @@ func (o *operator) useCertificate(validFor time.Duration) {
 	})
 }
 
+const journalFile = fleet.DataDir + "/" + journal.FileName
+
 // rollBackAllButThird lets two nodes return with an old copy of a directory, and continue without n3, which alone has some changes.
 func (o *operator) rollBackAllButThird(dir string, change func(name string)) {
 	change("kept")
@@ -277,6 +282,7 @@ func (o *operator) rollBackAllButThird(dir string, change func(name string)) {
 	o.Kill(2)
 	for node := 1; node <= 2; node++ {
 		o.Disks[copyMachine] = old[node]
+		o.Must(vfs.ReplaceFile(o.Disks[node], journalFile, o.ReadFile(copyMachine, journalFile)))
 		o.CopyDirBetweenDisks(copyMachine, node, path.Join(fleet.DataDir, dir))
 		o.Restart(node)
 	}

@@ -150,7 +150,7 @@ const smallSegments = "--set segment.bytes=1048576"
 // useSmallDisk restarts a node, which then sizes its emergency space for that disk.
 func (o *operator) useSmallDisk(node int) {
 	o.Stop(node)
-	o.Disks[node].SetCapacity(12 << 20)
+	o.Disks[node].SetCapacity(12<<20 + fleet.JournalBytes)
 	o.restart(node)
 }
 

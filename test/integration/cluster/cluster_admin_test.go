@@ -317,7 +317,7 @@ func TestClusterRestartBehind(t *testing.T) {
 			r.Send(kept, topic, wire.PartitionID(p), "a")
 			r.Send(deleted, other, wire.PartitionID(p), "b")
 		}
-		dirs := func() int { return len(f.Glob(behind, "streams/*/topics/*/partitions/*-*/*")) }
+		dirs := func() int { return len(f.Glob(behind, "streams/*/topics/*/partitions/*-*/0")) }
 		fleet.Eventually(t, func() bool { return dirs() >= 4 })
 		before := dirs()
 		n.Crash(behind)

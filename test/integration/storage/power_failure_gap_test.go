@@ -138,6 +138,7 @@ func (c founders) loseMessages(meanwhile func(), nodes ...int) {
 	meanwhile()
 	for _, i := range nodes {
 		c.Disks[i] = c.Disks[i].RemountClone(1)
+		c.EmptyJournal(i)
 		partitions := filepath.Join(fleet.DataDir, store.StreamsDir)
 		err := c.Disks[i].RemoveAll(partitions)
 		if err != nil {

@@ -172,6 +172,7 @@ func TestCoordinatorWithABadSectorIsNotRestartedAgainAndAgain(t *testing.T) {
 		}
 		f.Kill(1)
 		file := f.Only(1, fmt.Sprintf("coordinators/%d-*/*/*.log", metadata.CoordinatorOf("billing")))
+		f.EmptyJournal(1)
 		if !f.Disks[1].BreakSector(file, int64(len(f.ReadFile(1, file))/2)) {
 			t.Fatal("no sector was broken")
 		}
