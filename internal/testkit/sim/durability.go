@@ -307,6 +307,14 @@ func (s *switches) sent(n *node, id replica.GroupID, m *raftpb.Message) {
 	own.index = m.GetIndex()
 }
 
+// logged notes that a replica has taken a torn write for corruption. It cannot tell them apart if only a few bytes of the record lie in
+// the sector that was lost, and is rightly suspect then.
+func (s *switches) logged(n *node, id replica.GroupID, message string) {
+	if strings.HasPrefix(message, "log tail is corrupt") {
+		s.topics[id].replicas[n].flushes = false
+	}
+}
+
 // checkStart demands that a replica has all that it has acknowledged, or is suspect. One that flushed its writes must not be suspect.
 func (s *switches) checkStart(r *movedReplica) {
 	own, st := s.topics[r.g.id].replicas[r.n], r.group.Status()

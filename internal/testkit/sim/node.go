@@ -698,6 +698,9 @@ func (l *logger) Handle(_ context.Context, r slog.Record) error {
 	l.n.say("%s: %s%s", strings.ToLower(r.Level.String()), r.Message, text)
 	l.n.voteless = l.n.voteless || !l.n.replaced && strings.HasPrefix(r.Message, "the votes of a group are lost")
 	l.n.freed.observe(r.Message, l.group)
+	if m := l.n.c.moves; m != nil && m.switches != nil {
+		m.switches.logged(l.n, l.group, r.Message)
+	}
 	// Of a deleted partition a loss of power can bring back any part.
 	if strings.Contains(text, "the files before it are missing") && !l.n.c.ledger(l.group).deleted &&
 		!slices.Contains(l.n.c.ledger(l.group).lostOn, l.n) && !l.n.freed.explains(text, l.group) {
