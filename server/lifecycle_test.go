@@ -220,13 +220,13 @@ func TestCopyOfARunningNodeStarts(t *testing.T) {
 	}
 }
 
-// A durable topic outlives a power cut.
+// A topic outlives a power cut by default.
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
 	mem := fleet.SmallDisk(7)
 	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
 	r := fleet.Login(t, s)
-	stream, topic := r.NewTopic(1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
+	stream, topic := r.NewTopic(1)
 	for i := range 15 {
 		r.Send(stream, topic, wire.PartitionID(0), fmt.Sprint(i))
 		if i%5 != 4 {

@@ -304,11 +304,12 @@ func isDiskFull(err error) bool {
 }
 
 func (s *shard) newJob(v job) *job {
-	if j, found := unshelve(&s.freeJobs); found {
-		*j = v
-		return j
+	j, found := unshelve(&s.freeJobs)
+	if !found {
+		j = new(job)
 	}
-	return &v
+	*j = v
+	return j
 }
 
 func (s *shard) freeJob(j *job) {

@@ -83,8 +83,8 @@ type Journal struct {
 	state   state
 	demand  int64 // writes since the last attempt
 	guards  uint64
-	open    *batch // collects entries while the previous one is written
-	spare   batch  // empty lists for the next one
+	open    *batch   // collects entries while the previous one is written
+	spare   []*batch // at most one for each concurrent Append
 	writing bool
 	// Sector numbers: reusable <= tail <= head <= next.
 	reusable uint64 // the tail according to the newest durable batch
@@ -106,6 +106,7 @@ type batch struct {
 	records []Record
 	flushes []func() error
 	bytes   int
+	users   int // calls of commit that have yet to read its outcome
 	done    bool
 	durable bool
 }
@@ -181,6 +182,8 @@ func (j *Journal) Append(entries []Entry) bool {
 // commit waits until the open batch is done, and writes it unless another goroutine does. It requires j.mu, which it releases meanwhile.
 func (j *Journal) commit() bool {
 	b := j.open
+	b.users++
+	defer j.leave(b)
 	for j.writing && !b.done {
 		j.written.Wait()
 	}
@@ -188,9 +191,7 @@ func (j *Journal) commit() bool {
 		return b.durable
 	}
 	defer j.written.Broadcast()
-	j.open = &batch{records: j.spare.records, flushes: j.spare.flushes}
-	j.spare = batch{}
-	defer j.recycle(b)
+	j.open = j.newBatch()
 	if j.state != active {
 		b.done = true
 		return false
@@ -226,11 +227,27 @@ func (j *Journal) commit() bool {
 	return true
 }
 
-// recycle takes the lists of a batch that is done, whose waiters read only its outcome. It requires j.mu.
-func (j *Journal) recycle(b *batch) {
+// newBatch requires j.mu.
+func (j *Journal) newBatch() *batch {
+	last := len(j.spare) - 1
+	if last < 0 {
+		return new(batch)
+	}
+	b := j.spare[last]
+	j.spare = j.spare[:last]
+	return b
+}
+
+// leave ends a use of a batch that is done. It requires j.mu.
+func (j *Journal) leave(b *batch) {
+	b.users--
+	if b.users > 0 {
+		return
+	}
 	clear(b.records)
 	clear(b.flushes)
-	j.spare = batch{records: b.records[:0], flushes: b.flushes[:0]}
+	*b = batch{records: b.records[:0], flushes: b.flushes[:0]}
+	j.spare = append(j.spare, b)
 }
 
 func (j *Journal) write(b *batch, first, tail uint64) error {

@@ -145,6 +145,9 @@ func (j *Journal) flushSources() (upTo uint64, err error) {
 	for _, guard := range slices.Sorted(maps.Keys(sources)) {
 		flushes.Go(func() error {
 			err := sources[guard].flush()
+			if err != nil && j.isVoid(guard) {
+				err = nil // the log has failed, and was deleted
+			}
 			j.mu.Lock()
 			defer j.mu.Unlock()
 			s, found := j.pending[guard]
@@ -159,6 +162,11 @@ func (j *Journal) flushSources() (upTo uint64, err error) {
 		})
 	}
 	return upTo, flushes.Wait()
+}
+
+func (j *Journal) isVoid(guard string) bool {
+	_, err := j.cfg.FS.Stat(filepath.Join(j.cfg.Dir, guard))
+	return vfs.IsNotExist(err)
 }
 
 // remove flushes the files that depend on the journal, and deletes it.

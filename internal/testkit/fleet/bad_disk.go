@@ -10,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/journal"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -21,7 +22,7 @@ type DiskDelay struct {
 	Kinds []vfs.OpKind
 }
 
-// BadDiskRig is a FailoverRig in which n1 leads the metadata, the replicated topic "t" and the persisted topic "p".
+// BadDiskRig is a FailoverRig in which n1 leads the metadata, the caching topic "t" and the persisted topic "p".
 type BadDiskRig struct {
 	*FailoverRig
 	Delays [6]atomic.Pointer[DiskDelay]
@@ -30,7 +31,8 @@ type BadDiskRig struct {
 
 func (r *BadDiskRig) Delay(node int, op vfs.Op) {
 	d := r.Delays[node].Load()
-	if d == nil || !slices.Contains(d.Kinds, op.Kind) || path.Ext(op.Name) != ".log" && path.Base(op.Name) != nodedir.ProbeName {
+	name := path.Base(op.Name)
+	if d == nil || !slices.Contains(d.Kinds, op.Kind) || path.Ext(name) != ".log" && name != nodedir.ProbeName && name != journal.FileName {
 		return
 	}
 	for end := time.Now().Add(d.By); time.Now().Before(end) && r.Delays[node].Load() == d && r.Ctx.Err() == nil; {
@@ -57,7 +59,7 @@ func RunBadDiskRig(t *testing.T, run func(*BadDiskRig)) {
 		r.Admin = r.Connect(2)
 		f.Await("the metadata on n1", func() bool { return r.TransferToFirst("") == nil })
 		for name, persisted := range map[string]bool{"t": false, "p": true, "k": false} {
-			cfg := client.TopicConfig{Partitions: 1, Persisted: persisted}
+			cfg := client.TopicConfig{Partitions: 1, WriteCaching: !persisted}
 			if _, err := r.Admin.EnsureTopic(ctx, "s", name, cfg); err != nil {
 				t.Fatal(err)
 			}

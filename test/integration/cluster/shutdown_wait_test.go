@@ -241,7 +241,7 @@ func TestShutdownLeavesNoIggyClientInDoubt(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		var slow atomic.Bool
 		f.Fault = func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && strings.Contains(op.Name, "streams") && slow.Load() {
+			if op.Kind == vfs.OpSync && (strings.Contains(op.Name, "streams") || strings.HasSuffix(op.Name, "/journal")) && slow.Load() {
 				time.Sleep(2 * time.Second)
 			}
 			return nil

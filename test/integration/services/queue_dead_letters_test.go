@@ -92,7 +92,7 @@ func TestDeadLetterIsFlushedBeforeItsMessageIsFinished(t *testing.T) {
 		ctx, c := t.Context(), f.Connect(1)
 		check(c.CreateStream(ctx, "s"))
 		for _, topic := range []string{"dead", "t"} { // stored reads the first
-			check(c.CreateTopic(ctx, "s", topic, client.TopicConfig{Partitions: 1}))
+			check(c.CreateTopic(ctx, "s", topic, client.TopicConfig{Partitions: 1, WriteCaching: true}))
 		}
 		check(nil, c.CreateQueue(ctx, "s", "t", "q", client.QueueConfig{DeadLetterTopic: "s/dead"}))
 		q := c.Queue("s", "t", "q")

@@ -15,6 +15,8 @@ func TestFlush(t *testing.T) {
 		n := fleet.StartNodes(f, nil)
 		r := n.Login(0)
 		stream, topic := n.TopicOn(r, 1)
+		caching := wire.Options{}.Set(wire.OptWriteCaching, wire.StringValue("true"))
+		r.Must(&wire.UpdateTopic{Stream: stream, Topic: topic, Name: "t", Options: caching}, nil)
 		const batches = 5
 		var sent uint32
 		for node := range n.S {

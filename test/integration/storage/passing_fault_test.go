@@ -40,7 +40,7 @@ var (
 	failedOpens   = []vfs.OpKind{vfs.OpOpen, vfs.OpCreate, vfs.OpList, vfs.OpSyncDir}
 )
 
-// faultyCluster has the topics "t" and, persisted, "p". All its disks fail together.
+// faultyCluster has the topic "t", which caches writes, and the persisted topic "p". All its disks fail together.
 type faultyCluster struct {
 	*fleet.Fleet
 	nodes int
@@ -60,7 +60,7 @@ func startFaultyCluster(f *fleet.Fleet, nodes int) *faultyCluster {
 	}
 	c.startNodes()
 	f.With(1, func(ctx context.Context, admin *client.Client) error {
-		_, plain := admin.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1})
+		_, plain := admin.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, WriteCaching: true})
 		_, persisted := admin.EnsureTopic(ctx, "s", "p", client.TopicConfig{Partitions: 1, Persisted: true})
 		return errors.Join(plain, persisted)
 	})
@@ -221,10 +221,17 @@ func TestReplicasResumeAfterAStorageError(t *testing.T) {
 					c := startFaultyCluster(f, nodes)
 					writers, stop := c.startWriters()
 					c.awaitWrites(writers)
+					admin := f.Connect(1)
 					c.fault.Store(&fault)
+					if fault.err == syscall.EMFILE { // running logs open nothing
+						err := admin.CreatePartitions(t.Context(), "s", "t", 1)
+						if err != nil {
+							t.Fatal(err)
+						}
+					}
 					for _, n := range c.Running {
 						for _, part := range n.Store.Running() {
-							part.Flush(t.Context(), 0) // the first one of a log opens its directories
+							part.Flush(t.Context(), 0)
 						}
 					}
 					time.Sleep(8 * time.Second) // virtual

@@ -44,6 +44,7 @@ func TestNoOffsetIsUsedTwiceAfterPowerFailures(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		f.Start(1)
 		f.CreateTopic(1)
+		cacheWrites(f)
 		last := sendToFirstPartition(f, 1, "s", "first")
 		for round := range uint64(8) {
 			switch losePower(f, 1, round); round % 4 { // nothing is sent between these restarts
@@ -72,14 +73,17 @@ func TestNoOffsetIsUsedTwiceAfterPowerFailures(t *testing.T) {
 	})
 }
 
-func TestPersistedTopicGetsNoGap(t *testing.T) {
+// A restored snapshot of the disk looks the same.
+func TestPersistedTopicGetsAGapToo(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		f.Start(1)
 		createPersistedTopic(f)
 		f.Send(1, "a")
-		if losePower(f, 1, 1); sendToFirstPartition(f, 1, "s", "b") != 1 {
-			t.Error("offsets were skipped")
+		losePower(f, 1, 1)
+		f.Expect(1, "a")
+		if got := sendToFirstPartition(f, 1, "s", "b"); got != 1+partition.MinGap {
+			t.Errorf("the new message has offset %d", got)
 		}
 	})
 }
@@ -174,6 +178,21 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 			c.loseMessages(func() {}, 1, 2, 3)
 			c.wantNextOffset(1, afterGap)
 		},
+		"all nodes lose power while they cache writes": func(c founders) {
+			cacheWrites(c.Fleet)
+			c.loseMessages(func() {}, 1, 2, 3)
+			c.wantNextOffset(1, afterGap)
+		},
+		"two nodes return from snapshots": func(c founders) {
+			c.loseMessages(func() { c.Kill(3) }, 1, 2)
+			c.wantNextOffset(1, afterGap)
+		},
+		"one node returns to a leader, and succeeds it": func(c founders) {
+			c.loseMessages(func() { c.Send(2, "b") }, 1)
+			c.Settle()
+			c.Await("a transfer", func() bool { return c.Running[1].Lead(c.T.Context(), "s.t", 0) == nil })
+			c.wantNextOffset(1, 7)
+		},
 		"the winner crashes before the next send": func(c founders) {
 			c.loseMessages(func() {}, 1, 2, 3)
 			c.Settle()
@@ -209,6 +228,7 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 			c.wantNextOffset(winner%3+1, afterGap)
 		},
 		"a minority loses power": func(c founders) {
+			cacheWrites(c.Fleet)
 			c.loseMessages(func() {
 				c.Kill(2)
 				c.Kill(3)
@@ -218,6 +238,7 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 			c.wantNextOffset(1, 6)
 		},
 		"the leader outlasts a power failure of its followers": func(c founders) {
+			cacheWrites(c.Fleet)
 			c.Await("a transfer", func() bool { return c.Running[1].Lead(c.T.Context(), "s.t", 0) == nil })
 			c.loseMessages(func() {
 				c.Await("the leader to step down", func() bool {
@@ -260,7 +281,7 @@ func TestSoleReplicaOnAnOldVolumeSkipsOffsets(t *testing.T) {
 				c.start(1, 2, 3)
 				f.Settle()
 				f.With(1, func(ctx context.Context, admin *client.Client) error {
-					return fleet.ErrorOf(admin.EnsureTopic(ctx, "s", "t", client.TopicConfig{ReplicationFactor: 1, Persisted: persisted}))
+					return fleet.ErrorOf(admin.EnsureTopic(ctx, "s", "t", client.TopicConfig{ReplicationFactor: 1, WriteCaching: !persisted}))
 				})
 				sendToFirstPartition(f, 1, "s", "kept")
 				holder := c.leader(1)
@@ -354,7 +375,7 @@ func TestFlippedBitInAPersistedLogIsNotATornWrite(t *testing.T) {
 		f.FlipBits(1, file, end-100, 1)
 		f.Start(1)
 		got := sendToFirstPartition(f, 1, "s", "new")
-		if got != 3 {
+		if got != 3+partition.MinGap {
 			t.Errorf("the new message has offset %d", got)
 		}
 	})
@@ -427,6 +448,7 @@ func TestPurgeSurvivesAPowerFailure(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		f.Start(1)
 		f.CreateTopic(1)
+		cacheWrites(f)
 		for seed := range uint64(8) {
 			f.With(1, func(ctx context.Context, c *client.Client) error { return c.PurgeTopic(ctx, "s", "t") })
 			sendToFirstPartition(f, 1, "s", "unflushed")

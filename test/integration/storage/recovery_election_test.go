@@ -47,7 +47,8 @@ func healthOf(f *fleet.Fleet) (health *wire.ClusterHealth) {
 	return health
 }
 
-// All nodes lose power, and n3 does not return by itself. The test follows each remedy of health and of lost-quorum.md.
+// All nodes lose power while a topic caches writes, and n3 does not return by itself.
+// The test follows each remedy of health and of lost-quorum.md.
 func TestPowerFailureWaitsForTheLastNode(t *testing.T) {
 	t.Parallel()
 	for name, remedy := range map[string]func(f *fleet.Fleet, start func(int)){
@@ -71,6 +72,7 @@ func TestPowerFailureWaitsForTheLastNode(t *testing.T) {
 				}
 				f.Settle()
 				f.CreateTopic(1)
+				cacheWrites(f)
 				f.Send(1, "a")
 				commitOffset(f)
 				for i := 1; i <= 3; i++ {

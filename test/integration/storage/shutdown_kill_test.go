@@ -84,6 +84,7 @@ func (c shutdownCase) run(t *testing.T, nth int64) (operations int64, flushed bo
 				f.Settle()
 			}
 			f.CreateTopic(1)
+			cacheWrites(f)
 			f.Send(1, "a")
 			if c.wait > 0 {
 				f.Kill(3)
@@ -153,6 +154,7 @@ func TestPowerCutAfterAFailedShutdownFlush(t *testing.T) {
 		}
 		node := f.StartStandalone()
 		f.CreateTopic(1)
+		cacheWrites(f)
 		f.Send(1, "a")
 		failing.Store(true)
 		_ = node.Close(t.Context()) // it may report the failed flush
@@ -182,6 +184,7 @@ func TestTornWriteOfAStoppingNodeIsNoCorruption(t *testing.T) {
 		}
 		node := f.StartStandalone()
 		f.CreateTopic(1)
+		cacheWrites(f)
 		f.Send(1, "a")
 		err := node.Host.FlushForShutdown(t.Context())
 		if err != nil {
@@ -222,7 +225,8 @@ func moveToAnotherMachine(f *fleet.Fleet, seed uint64) {
 }
 
 func isLogFlush(op vfs.Op) bool {
-	return op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") && strings.Contains(op.Name, "streams")
+	isSegment := strings.HasSuffix(op.Name, ".log") && strings.Contains(op.Name, "streams")
+	return op.Kind == vfs.OpSync && (isSegment || strings.HasSuffix(op.Name, "/journal"))
 }
 
 // powerCut kills node 1 during its shutdown.

@@ -14,6 +14,12 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// cacheWrites gives the topic "s.t" write.caching, through node 1.
+func cacheWrites(f *fleet.Fleet) {
+	f.T.Helper()
+	f.With(1, func(ctx context.Context, c *client.Client) error { return c.SetWriteCaching(ctx, "s", "t", true) })
+}
+
 // switches are the two paths of a change: that of Kafka's configs, and that of Iggy's options.
 var switches = map[string]func(ctx context.Context, c *client.Client, on bool) error{
 	"config": func(ctx context.Context, c *client.Client, on bool) error {
