@@ -9,7 +9,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// These commands are on the data path, although they pass through the command table and declared calls.
+// These commands are on the data path, although they pass through the command table and declared calls. The counts include the
+// disk in memory, which allocates twice for each write to a log, and twice for its copy in the journal.
 func TestAllocationsOfTransactionsAndQueues(t *testing.T) {
 	virtualtime.Test(t, countCommandAllocations)
 }
@@ -37,7 +38,7 @@ func countCommandAllocations(t *testing.T) {
 	}
 
 	producer := get(&wire.InitTransactor{ID: "x"}).(*wire.TransactorReply).Producer
-	check("transaction", 199, func() {
+	check("transaction", 213, func() {
 		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
 		sends := []wire.TransactionSend{{Stream: ref.Stream, Topic: ref.Topic, Partitioning: wire.PartitionID(0), Batch: batch}}
 		result := get(&wire.CommitTransaction{ID: "x", Producer: producer, Sends: sends}).(*wire.TransactionResult)
@@ -47,7 +48,7 @@ func countCommandAllocations(t *testing.T) {
 	})
 
 	acks := make([]wire.Acknowledgement, 0, runs+1)
-	check("receive", 54, func() { // 39 for the request, and 15 for the log write that skips a transaction's marker
+	check("receive", 56, func() { // 39 for the request, and 17 for the log write that skips a transaction's marker
 		got := get(&wire.ReceiveMessages{QueueRef: ref, Count: 1, WaitMillis: 10_000}).(*Receive)
 		if len(got.Partitions) != 1 {
 			t.Fatalf("%+v", got.Deliveries)
@@ -56,7 +57,7 @@ func countCommandAllocations(t *testing.T) {
 		acks = append(acks, wire.Acknowledgement{Receipt: part.Receipt(part.Ranges[0].Offset), Count: 1, Kind: wire.AckAccept})
 		got.Release()
 	})
-	check("acknowledgement", 39, func() {
+	check("acknowledgement", 40, func() {
 		got := get(&wire.AcknowledgeMessages{QueueRef: ref, Acks: acks[:1]}).(*wire.Deliveries)
 		if acks = acks[1:]; got.Refusal.Err() != nil || len(got.Failed) > 0 {
 			t.Fatalf("%+v", got)

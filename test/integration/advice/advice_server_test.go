@@ -66,7 +66,7 @@ func nodeAdvice() []adviceCase {
 		}},
 		{diagnosis.NodeProblem, "wait for n3", 3, cutPowerAndLoseThird, remedies{
 			"start n3": func(o *operator) {
-				o.runbook("WhippetReplicaBehind", "`suspect` replicas wait for a node").inspect("cluster health", "start n3")
+				o.runbook("WhippetReplicaBehind", "If they wait for a node that is down").inspect("cluster health", "start n3")
 				startThird(o)
 			},
 			"if it is gone for good": func(o *operator) {
