@@ -24,7 +24,9 @@ var (
 
 // soakFaults leaves out the faults that need other topics, and the restore of snapshots, after which the ledgers excuse more.
 func soakFaults() []fault {
-	all := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.nodes != 3 || f.caching != someCache || f.name == "snapshots" })
+	all := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+		return f.nodes != 3 || f.caching != someCache || f.name == "snapshots"
+	})
 	for count := 1; count <= 3; count++ {
 		all = append(all, fault{name: fmt.Sprint("kill ", count), inject: func(l *load) []*machine { return l.kill(l.site.pick(count)) }})
 	}
