@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -462,4 +463,47 @@ func TestSuspectReplicaConfirmsNoSwitch(t *testing.T) {
 	}
 	s.isolate(n, false)
 	s.until("confirmation", 100*stageTick, confirms)
+}
+
+// The operator copies the directory of a stopped node to a new volume, and starts the node before that copy is on the disk.
+func TestStartFlushesACopiedDirectory(t *testing.T) {
+	old := &flushCounter{Mem: vfs.NewMem(1)}
+	h := old.open(t, testBoot)
+	h.startMany(1)
+	h.write(3)
+	closeHost(t, h.Host)
+	disk := &flushCounter{Mem: vfs.NewMem(2).RemountClone(1)}
+	copyUnflushed(t, old, disk, "/data")
+	h = disk.open(t, testBoot)
+	h.startMany(1)
+	h.write(1)
+	for seed := range uint64(8) {
+		h = (&flushCounter{Mem: disk.CrashClone(seed)}).open(t, "boot-2")
+		h.startMany(1)
+		if got := h.machines[0].list(); !slices.Equal(got, []uint64{1, 2, 3, 1}) {
+			t.Fatalf("seed %d: values %v", seed, got)
+		}
+	}
+}
+
+func copyUnflushed(t *testing.T, from, to vfs.FS, dir string) {
+	entries, err := from.List(dir)
+	err = errors.Join(err, to.MkdirAll(dir))
+	for _, e := range entries {
+		name := dir + "/" + e.Name
+		if e.Dir {
+			copyUnflushed(t, from, to, name)
+			continue
+		}
+		content, readErr := vfs.ReadFile(from, name, 1<<20)
+		f, createErr := to.Create(name)
+		if createErr != nil {
+			t.Fatal(createErr)
+		}
+		_, writeErr := f.WriteAt(content, 0)
+		err = errors.Join(err, readErr, writeErr, f.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }

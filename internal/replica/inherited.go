@@ -1,7 +1,8 @@
 package replica
 
 // A log's entries count as stored once it is open, so whatever an earlier process has written must be durable by then. After a graceful
-// shutdown it is. After a crash, many logs share one flush of the volume, and a few flush themselves.
+// shutdown it is, unless the directory has just been copied: so a start on another mount flushes the volume once. After a crash, many logs
+// share that flush, and a few flush themselves.
 
 // flushesPerLog is about how many files and directories a log flushes when it does that itself.
 const flushesPerLog = 4
@@ -12,7 +13,10 @@ func (h *Host) inheritLogs() {
 	for _, id := range h.dir.Groups() {
 		h.inherited[id] = true
 	}
-	if h.dir.Identity().Unflushed {
+	switch id := h.dir.Identity(); {
+	case id.Remounted:
+		h.handles.FlushVolume()
+	case id.Unflushed:
 		h.handles.ExpectFlushes(flushesPerLog * len(h.inherited))
 	}
 }

@@ -127,6 +127,9 @@ func (p *planner) planTopic(t Topic) {
 	current := map[string]string{}
 	unlisted := map[string]string{}
 	for _, c := range existing.Configs {
+		if c.Name == metadata.WriteCaching && !c.Effective {
+			continue // older nodes still cache writes, so the value is no promise
+		}
 		if _, listed := t.Configs[c.Name]; listed {
 			current[c.Name] = c.Value
 		} else if c.Explicit && c.Value != c.Default { // a topic stores the node's defaults like its own configs

@@ -117,6 +117,12 @@ func TestPlan(t *testing.T) {
 		name: "a single node has any factor", file: "topics.keys = {replicas = 3, configs.'cleanup.policy' = 'compact'}",
 		change: func(s *State) { s.Nodes = 1 },
 	}, {
+		name: "a durability that waits for the upgrade", file: "topics.t.durability = 'persisted'",
+		change: func(s *State) {
+			s.Topics["t"] = &wire.KafkaTopic{Name: "t", Configs: []wire.KafkaConfig{{Name: "write.caching", Value: "false"}}}
+		},
+		want: []string{"update topic t"},
+	}, {
 		name: "objects of others", file: "[topics.copy]\n[topics._schemas]\n[users.admin]\n[queues.billing]\ntopics = 'copy'",
 		want: []string{
 			"create queue", "conflict: topic copy belongs to the mirror m", "conflict: topic _schemas belongs to the schema registry",

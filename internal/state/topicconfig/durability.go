@@ -24,6 +24,11 @@ func (c Change) enablesCaching() bool {
 	return c.Op == Set && c.Name == metadata.WriteCaching && strings.EqualFold(strings.TrimSpace(c.Value), "true")
 }
 
+// NamesDurability reports whether some changes set a flush limit, or set or delete write.caching.
+func NamesDurability(changes []Change) bool {
+	return slices.ContainsFunc(changes, func(c Change) bool { return c.Name == metadata.WriteCaching || c.limitsFlushes() })
+}
+
 // requestedDurability reports whether the configs and the options of a request ask for flushes, and for write caching.
 func requestedDurability(configs []Change, options wire.Options) (flushes, caches bool) {
 	flushes = slices.ContainsFunc(configs, Change.limitsFlushes) || wire.TopicOptionsOf(options, nil).Durability == wire.DurabilityPersisted

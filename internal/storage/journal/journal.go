@@ -93,6 +93,7 @@ type Journal struct {
 	next     uint64 // where the open batch will start
 	woken    bool
 	pending  map[string]source // by guard: who has records after the tail
+	orphans  map[string]bool   // the guards in pending whose owners have closed their files
 	stats    Stats
 }
 
@@ -114,6 +115,7 @@ type batch struct {
 // New returns a journal whose file the first Maintain creates. An earlier one must have been replayed and removed.
 func New(cfg Config) *Journal {
 	j := &Journal{cfg: cfg, sectors: uint64(cfg.Bytes/pageSize) * pageSectors, open: new(batch), pending: map[string]source{}}
+	j.orphans = map[string]bool{}
 	j.state = creating
 	j.written.L = &j.mu
 	j.maintaining = make(chan struct{}, 1)
@@ -309,6 +311,7 @@ func (j *Journal) Release(guard string, flushErr error) {
 	defer j.mu.Unlock()
 	if s, found := j.pending[guard]; found && flushErr != nil {
 		j.pending[guard] = source{func() error { return flushErr }, s.end}
+		j.orphans[guard] = true
 	} else {
 		delete(j.pending, guard)
 	}

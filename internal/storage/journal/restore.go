@@ -56,6 +56,7 @@ func (j *Journal) Inherit(unreplayed []Record) (err error) {
 		byGuard[r.Guard] = append(byGuard[r.Guard], r)
 	}
 	for guard, own := range byGuard {
+		j.orphans[guard] = true
 		j.pending[guard] = source{flush: func() error { return Replay(j.cfg.FS, j.cfg.Dir, own, 1) }}
 	}
 	return nil
@@ -81,13 +82,15 @@ func (j *Journal) forget(guards []string) {
 	}
 }
 
-// guardsIn returns the guards of a directory whose records are still needed.
+// guardsIn returns the guards of a closed log whose records are still needed.
 func (j *Journal) guardsIn(dir string) (guards []string) {
 	relative, _ := j.Relative(dir)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for guard := range j.pending {
-		if path.Dir(guard) == relative {
+	for guard := range j.orphans {
+		if _, needed := j.pending[guard]; !needed {
+			delete(j.orphans, guard)
+		} else if path.Dir(guard) == relative {
 			guards = append(guards, guard)
 		}
 	}

@@ -164,7 +164,7 @@ func (d *Dir) Forget(id group.ID) (save bool) {
 // MarkFlushed records that everything that the node has acknowledged is durable. The caller must keep that true until Close. The next
 // start then suspects no replica, even if the page cache is lost. Durable when it returns nil.
 func (d *Dir) MarkFlushed() error {
-	// A suspicion that is only in memory has so far been covered by the suspicion of all groups after a loss of the page cache.
+	// A suspicion that is only in memory has so far been covered by what follows a loss of the page cache.
 	err := d.Suspects.Save()
 	if err != nil {
 		return err

@@ -34,6 +34,8 @@ type Identity struct {
 	Unflushed bool
 	// Stopping means that the last run had begun a graceful shutdown, and had flushed for it, but recorded no end of it.
 	Stopping bool
+	// Remounted means that the directory may have been copied since the last run: it is on another volume, mount or boot.
+	Remounted bool
 	// torn is set in place of Unclean if the last run had flushed everything that it acknowledged.
 	torn bool
 	// unmarked means that the last run may have cached writes without setting caching marks.
@@ -72,7 +74,7 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	}
 	b, err := vfs.ReadFile(cfg.FS, path, 4096)
 	var m nodeMeta
-	var unflushed, cacheLost bool
+	var unflushed, remounted bool
 	switch {
 	case vfs.IsNotExist(err):
 		if _, err := cfg.FS.Stat(filepath.Join(cfg.Path, votesName)); err == nil {
@@ -98,9 +100,10 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 			return m, Identity{}, &IdentityError{"node", cfg.Path, strconv.FormatUint(m.node, 10), strconv.FormatUint(cfg.Node, 10)}
 		}
 		unflushed = m.state != runClosed
-		cacheLost = unflushed && (m.boot != boot || boot == "")
+		remounted = m.boot != boot || boot == ""
 	}
-	id := Identity{Directory: m.directory, Unflushed: unflushed || distrusted, Stopping: m.state == runFlushed}
+	cacheLost := unflushed && remounted
+	id := Identity{Directory: m.directory, Unflushed: unflushed || distrusted, Stopping: m.state == runFlushed, Remounted: remounted}
 	id.Unclean = distrusted || cacheLost && !id.Stopping
 	id.torn = cacheLost && !id.Unclean
 	id.unmarked = unflushed && !id.Stopping && m.state != runActive

@@ -282,7 +282,7 @@ func (s *Suspects) groups() []group.ID {
 	return s.table.listed()
 }
 
-// Save writes the table durably. If that fails with a new suspicion, the next process suspects all replicas.
+// Save writes the table durably. If that fails with a new suspicion, the next process starts as after a power failure.
 func (s *Suspects) Save() error {
 	s.saving.Lock()
 	defer s.saving.Unlock()

@@ -58,7 +58,14 @@ func (h *Handles) UseVolume(v vfs.Volume) { h.volume.fs = v }
 
 // ExpectFlushes says that so many files and directories of logs are about to be flushed. If they are many, a round does that for all.
 func (h *Handles) ExpectFlushes(flushes int) {
-	if v := &h.volume; flushes >= vfs.ManyFlushes && v.fs != nil {
+	if flushes >= vfs.ManyFlushes {
+		h.FlushVolume()
+	}
+}
+
+// FlushVolume has a round, if the file system allows that.
+func (h *Handles) FlushVolume() {
+	if v := &h.volume; v.fs != nil {
 		_ = v.sync(v.next()) // the logs that it concerns hear of a failure when they are flushed
 	}
 }
