@@ -104,7 +104,7 @@ func TestProblemsNameTheKey(t *testing.T) {
 			"from 2 to 65536"}},
 		{"removed key", "[system.segment]\nsize = \"1 GiB\"", nil, []string{"system.segment.size (whippet.toml:2)", "no longer supported",
 			"segment_size"}},
-		{"removed variable", "", []string{"IGGY_SYSTEM_PARTITION_ENFORCE_FSYNC=true"}, []string{"system.partition.enforce_fsync", "durability"}},
+		{"removed variable", "", []string{"IGGY_SYSTEM_PARTITION_ENFORCE_FSYNC=true"}, []string{"system.partition.enforce_fsync", "write.caching"}},
 		{"removed table", "[system.message_deduplication]\nenabled = true", nil, []string{"system.message_deduplication", "no longer supported"}},
 		{"promise not kept", "[system.segment]\narchive_expired = true", nil, []string{"system.segment.archive_expired", "expected false"}},
 		{"two at once", "[tcp]\naddress = \"x\"\n[http]\naddress = \"y\"", nil, []string{"tcp.address", "http.address"}},
