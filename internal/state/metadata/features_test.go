@@ -22,7 +22,7 @@ var releasedFeatures = map[uint16][]string{
 		"ResourceOptions", "StrictPolls", "TooOldStatus", "TrafficSamples",
 	},
 	10: {
-		"CompactedTopics", "CompressedBatches", "Elastic", "", "KafkaAdmin", "PinnedKafkaNames", "ProxiedRequests",
+		"CompactedTopics", "CompressedBatches", "Elastic", "KafkaAdmin", "PinnedKafkaNames", "ProxiedRequests",
 		"ServerCompression",
 	},
 	11: {
