@@ -289,7 +289,7 @@ func TestAcknowledgementDoesNotWaitForTheMetadataOfASlowNode(t *testing.T) {
 	t.Parallel()
 	fleet.RunBadDiskRig(t, func(r *fleet.BadDiskRig) {
 		c := r.Fleet.Connect(2, client.WithRouting(false))
-		_, err := c.EnsureTopic(r.Ctx, "s", "single", client.TopicConfig{Partitions: 3, ReplicationFactor: 1})
+		_, err := c.EnsureTopic(r.Ctx, "s", "single", client.TopicConfig{Partitions: 3, ReplicationFactor: 1, WriteCaching: true})
 		if err == nil {
 			err = c.EnsureQueue(r.Ctx, "s", "single", "q", client.QueueConfig{})
 		}
