@@ -267,6 +267,9 @@ func startGroup(t testing.TB, h *Host, cfg GroupConfig) *Group {
 		t.Fatalf("start group: %v", err)
 	}
 	waitReady(t, g)
+	if !cfg.Persisted {
+		waitFor(t, "the caching mark", func() bool { return g.mark.Load() == markStored }) // until then the group flushes its writes
+	}
 	return g
 }
 
