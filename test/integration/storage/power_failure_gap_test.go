@@ -153,6 +153,26 @@ func (c founders) loseMessages(meanwhile func(), nodes ...int) {
 	c.start(nodes...)
 }
 
+// awaitConfirmation waits until no running node has a truncated flag on its disk. A replica that has one leaves a gap if it leads.
+func (c founders) awaitConfirmation() {
+	const header, size, flags, truncated = 32, 16, 8, 1 << 7 // the layout of suspects.meta
+	c.Settle()
+	c.Await("the confirmation of all replicas", func() bool {
+		for i := range c.Running {
+			table, err := vfs.ReadFile(c.Disks[i], filepath.Join(fleet.DataDir, "suspects.meta"), 1<<20)
+			if err != nil && !vfs.IsNotExist(err) {
+				c.T.Fatal(err)
+			}
+			for at := header; at+size <= len(table); at += size {
+				if table[at+flags]&truncated != 0 {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
 // leader returns the machine that leads the first partition.
 func (c founders) leader(via int) (machine int) {
 	c.Await("a leader", func() bool {
@@ -189,20 +209,29 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 		},
 		"one node returns to a leader, and succeeds it": func(c founders) {
 			c.loseMessages(func() { c.Send(2, "b") }, 1)
-			c.Settle()
+			c.awaitConfirmation()
 			c.Await("a transfer", func() bool { return c.Running[1].Lead(c.T.Context(), "s.t", 0) == nil })
 			c.wantNextOffset(1, 7)
 		},
 		"the winner crashes before the next send": func(c founders) {
 			c.loseMessages(func() {}, 1, 2, 3)
-			c.Settle()
+			c.awaitConfirmation()
 			winner := c.leader(1)
 			c.Kill(winner)
 			c.wantNextOffset(winner%3+1, afterGap)
 		},
+		"the winner crashes at once": func(c founders) {
+			c.loseMessages(func() {}, 1, 2, 3)
+			winner := c.leader(1)
+			c.Kill(winner)
+			got := sendToFirstPartition(c.Fleet, winner%3+1, "s", "new")
+			if got != afterGap && got != afterGap+partition.MinGap { // an unconfirmed successor adds a gap of its own
+				c.T.Errorf("the new message has offset %d", got)
+			}
+		},
 		"all nodes restart before the next send": func(c founders) {
 			c.loseMessages(func() {}, 1, 2, 3)
-			c.Settle()
+			c.awaitConfirmation()
 			c.StopAll()
 			c.start(1, 2, 3)
 			c.wantNextOffset(1, afterGap)
@@ -222,7 +251,7 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 		},
 		"an older node runs": func(c founders) {
 			c.loseMessages(func() {}, 1, 2, 3)
-			c.Settle()
+			c.awaitConfirmation()
 			winner := c.leader(1)
 			c.Kill(winner)
 			c.wantNextOffset(winner%3+1, afterGap)
