@@ -80,13 +80,17 @@ func (s *Store) createDir(relative string) error {
 	}
 	durable := s.durableParent == parent
 	s.dirs.Unlock()
-	if err == nil {
-		err = s.cfg.FS.SyncDir(path.Join(s.cfg.Dir, parent))
+	if err != nil {
+		return err
 	}
-	for dir := parent; err == nil && !durable && dir != "."; {
+	ancestors := []string{parent}
+	for dir := parent; !durable && dir != "."; {
 		dir = path.Dir(dir)
-		err = s.cfg.FS.SyncDir(path.Join(s.cfg.Dir, dir))
+		ancestors = append(ancestors, dir)
 	}
+	// Their order does not matter, since nothing relies on the directory before all are durable.
+	results := task.Map(ancestors, func(dir string) error { return s.cfg.FS.SyncDir(path.Join(s.cfg.Dir, dir)) })
+	err = cmp.Or(results...)
 	if err == nil {
 		s.dirs.Lock()
 		s.durableParent = parent

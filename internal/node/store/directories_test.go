@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -154,19 +155,20 @@ func TestDirectoriesComeAndGo(t *testing.T) {
 }
 
 func TestCreatedDirectoriesSurviveAPowerLoss(t *testing.T) {
-	disk, flushes := vfs.NewMem(1), 0
+	disk := vfs.NewMem(1)
+	var flushes atomic.Int32
 	s := &Store{cfg: Config{Dir: "/", FS: vfs.NewFaulty(disk, func(op vfs.Op) error {
 		if op.Kind == vfs.OpSyncDir {
-			flushes++
+			flushes.Add(1)
 		}
 		return nil
 	})}}
-	create := func(topic, partition uint32, wantFlushes int) string {
+	create := func(topic, partition uint32, wantFlushes int32) string {
 		t.Helper()
 		dir := fmt.Sprintf(partitionDirFormat, 0, topic, partition, 1)
-		flushes = 0
-		if err := s.createDir(dir); err != nil || flushes != wantFlushes {
-			t.Fatalf("%s: %d flushes, %v; want %d", dir, flushes, err, wantFlushes)
+		flushes.Store(0)
+		if err := s.createDir(dir); err != nil || flushes.Load() != wantFlushes {
+			t.Fatalf("%s: %d flushes, %v; want %d", dir, flushes.Load(), err, wantFlushes)
 		}
 		for seed := range uint64(20) {
 			if _, err := disk.CrashClone(seed).Stat("/" + dir); err != nil {
