@@ -98,6 +98,9 @@ func (l *Leader) logChange(r logRecord, growth int, done func(error)) error {
 	if l.unfinished > maxWriteBytes {
 		return ErrUnavailable
 	}
+	if t := l.state.transactions.byID[r.group]; t != nil && l.incomplete[t.number] {
+		l.logCompletion(t) // a prepared id accepts no other record
+	}
 	id, additions := r.group, 0
 	if r.kind == recordAdd {
 		additions = 1

@@ -66,10 +66,35 @@ func TestFailedCompletionIsRepeated(t *testing.T) {
 	p, n := r.begin()
 	must(r, r.startEnd(p, commitV1))
 	r.do(func(l *Leader) { l.MarkersApplied(n) })
+	add := r.startAdd(p, partitionB)
+	writes := r.leader.Writes()
+	writes[0].Fail(replica.ErrNotAdmitted)
+	r.leader.leader.outbox = writes[1:]
+	r.want(failure(r, add), errBusy)
+	r.tick()
 	r.leader.Writes()[0].Fail(replica.ErrNotAdmitted)
-	r.want(failure(r, r.startAdd(p, partitionB)), errBusy)
-	r.pass(0)
 	must(r, r.startAdd(p, partitionB))
+}
+
+func TestCompletionWaitsForTheNextRecordOrTick(t *testing.T) {
+	for name, trigger := range map[string]func(*rig, txn.Producer){
+		"tick":             func(r *rig, _ txn.Producer) { r.tick() },
+		"next transaction": func(r *rig, p txn.Producer) { must(r, r.startAdd(p, partitionB)) },
+		"new instance":     func(r *rig, _ txn.Producer) { must(r, r.startInit(txn.NoProducer)) },
+		"empty abort":      func(r *rig, p txn.Producer) { must(r, r.startEnd(p, abortV2)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			p, n := r.begin()
+			must(r, r.startEnd(p, commitV1))
+			r.do(func(l *Leader) { l.MarkersApplied(n) })
+			wantEqual(r, len(r.leader.leader.outbox), 0)
+			r.wantTransaction("CompleteCommit 1/0 0")
+			trigger(r, p)
+			r.settle()
+			wantEqual(r, r.follower.state.transactions.open[n], nil)
+		})
+	}
 }
 
 func TestFailedRecordFailsItsHeldRequests(t *testing.T) {

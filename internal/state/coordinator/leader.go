@@ -65,7 +65,7 @@ type transactionTerm struct {
 	heldBytes int
 
 	due        []DueMarkers
-	incomplete map[txn.Number]bool // the transactions whose completion has to be logged again
+	incomplete map[txn.Number]bool // the transactions whose markers have been applied, and whose completion has yet to be logged
 	markers    recentMarkers       // those that have arrived for pending offsets
 }
 

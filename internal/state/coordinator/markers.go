@@ -76,25 +76,33 @@ func (l *Leader) observe(r *logRecord) {
 	}
 }
 
-// MarkersApplied completes a decided transaction, and resumes the requests that wait for that.
+// MarkersApplied completes a decided transaction, and resumes the requests that wait for that. The completion is logged with the id's next
+// record or at the next tick. Logged at once, it would start a flush for whose end the producer's next transaction has to wait.
 func (l *Leader) MarkersApplied(n txn.Number) {
 	if t := l.state.transactions.open[n]; t != nil && t.currentPhase().prepared() {
-		l.logCompletion(t)
+		t.term.marked = true
+		l.deferCompletion(n)
 		l.resumeHeld(t.id)
 	}
 }
 
-// logCompletion is awaited by nobody: if the record is lost, the markers are repeated.
+func (l *Leader) deferCompletion(n txn.Number) {
+	l.incomplete[n] = true
+	l.machine.cfg.Notify()
+}
+
+// logCompletion logs a deferred completion. If the record is lost with the term, the next leader repeats the markers.
 func (l *Leader) logCompletion(t *storedTransaction) {
 	complete := l.transactionRecord(recordComplete, t)
-	complete.number, t.term.marked = t.number, true
 	n := t.number
+	complete.number = n
 	delete(l.incomplete, n)
 	l.log(complete, func(err error) {
 		if err != nil && err != errRaced {
-			l.incomplete[n] = true
-			l.machine.cfg.Notify()
+			l.deferCompletion(n)
+			return
 		}
+		l.resumeHeld(t.id)
 	})
 }
 
@@ -111,7 +119,7 @@ func (l *Leader) Outcome(n txn.Number) txn.Outcome {
 	return txn.Aborted
 }
 
-// tickTransactions enforces the timeouts of holds and transactions, and repeats failed completions. It returns false if there is nothing
+// tickTransactions enforces the timeouts of holds and transactions, and logs deferred completions. It returns false if there is nothing
 // left to wait for. Its cost does not depend on the number of idle ids.
 func (l *Leader) tickTransactions() (running bool) {
 	l.expireHeld()

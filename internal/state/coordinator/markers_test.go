@@ -113,6 +113,7 @@ func TestFailoverBetweenAnyTwoSteps(t *testing.T) {
 							r.do(func(l *Leader) { l.Tick() })
 							markers = append(markers, r.leader.Markers()...)
 							r.do(func(l *Leader) { l.MarkersApplied(n) })
+							r.tick()
 							return r.settle
 						},
 					} {

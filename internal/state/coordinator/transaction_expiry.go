@@ -96,8 +96,8 @@ func (l *Leader) DeleteTransactionalID(who Caller, id string, p txn.Producer, re
 			return command.ErrProducerFenced
 		case t.currentPhase().Open():
 			return command.ErrTransactionState
-		case t.phase.Open(): // its completion is in flight
-			return command.ErrTransactionBusy
+		case t.phase.Open(): // the deletion must name the time of the completion
+			return errHold
 		default:
 			return l.logForget(t, reply)
 		}

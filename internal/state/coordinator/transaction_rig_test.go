@@ -33,13 +33,16 @@ func (r *rig) settle() {
 	}
 }
 
-// deliverMarkers reports the due markers as applied, and returns them.
+// deliverMarkers reports the due markers as applied, logs the completions, and returns the markers.
 func (r *rig) deliverMarkers() []DueMarkers {
 	r.t.Helper()
 	r.do(func(*Leader) {})
 	due := r.leader.Markers()
 	for _, d := range due {
 		r.do(func(l *Leader) { l.MarkersApplied(d.Marker.Number) })
+	}
+	if len(due) > 0 {
+		r.tick()
 	}
 	r.settle()
 	return due

@@ -30,7 +30,7 @@ func (r *rig) useAlone(id string, transactions int) error {
 		r.want(r.alone(func(l *Leader, done func(error)) {
 			l.EndTransaction(alice, EndRequest{ID: id, Producer: t.producer, Commit: true}, func(_ txn.Producer, err error) { done(err) })
 		}), nil)
-		r.want(r.alone(func(l *Leader, done func(error)) { l.MarkersApplied(t.number); done(nil) }), nil)
+		r.want(r.alone(func(l *Leader, done func(error)) { l.MarkersApplied(t.number); l.Tick(); done(nil) }), nil)
 	}
 	return nil
 }
@@ -128,4 +128,17 @@ func TestDeletedIDCanChangeItsUser(t *testing.T) {
 	r.want(remove(manager), nil)
 	r.want(r.initID(stranger, "t"), nil)
 	r.want(remove(manager), errFenced)
+}
+
+func TestDeletionWaitsForTheCompletion(t *testing.T) {
+	r := newRig(t)
+	p, n := r.begin()
+	must(r, r.startEnd(p, commitV1))
+	r.do(func(l *Leader) { l.MarkersApplied(n) })
+	result, done := await[struct{}](t)
+	r.do(func(l *Leader) { l.DeleteTransactionalID(alice, "t", p, func(err error) { done(struct{}{}, err) }) })
+	r.want(failure(r, result), errWaiting)
+	r.tick()
+	must(r, result)
+	wantEqual(r, r.follower.HasTransactions(), false)
 }
