@@ -200,7 +200,7 @@ func (c *consumerGroup) answerHeartbeat(m *activeConsumer, h *ConsumerHeartbeat,
 
 func (c *consumerGroup) heartbeatInterval(m *activeConsumer) time.Duration {
 	interval := min(max(time.Duration(len(c.byID))*heartbeatIntervalPerMember, MinHeartbeatInterval), MaxHeartbeatInterval)
-	if !m.hasReachedTarget() {
+	if !m.hasReachedTarget() || m.subscribedAt > c.assigned {
 		return interval / reconcilingSpeedup
 	}
 	return interval

@@ -78,6 +78,7 @@ func TestNoPartitionHasTwoOwners(t *testing.T) {
 				replace(i)
 			},
 			"assign":    func(*rapid.T) { r.assign() },
+			"defer":     func(*rapid.T) { r.indebt(maxDebt) },
 			"replicate": func(*rapid.T) { r.replicate() },
 			"fail writes": func(*rapid.T) {
 				for _, w := range r.leader.Writes() {

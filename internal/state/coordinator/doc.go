@@ -7,9 +7,9 @@
 // opaque, except for the topics of a static consumer; cooperative rebalancing and other protocol types need nothing from the coordinator.
 //
 // A consumer group (KIP-848, consumer_group.go) logs each change of a member, and replies only from logged state. Its target assignment is
-// computed outside the machine's lock and is not logged (target.go). Each heartbeat takes its member one step towards the target
-// (reconcile.go), and a partition gets a new owner only after the previous one has released it or has been removed. A group with members of
-// both protocols is a consumer group (classic_member.go, conversion.go).
+// computed outside the machine's lock, at a limited rate, and is not logged (target.go). Each heartbeat takes its member one step towards
+// the target (reconcile.go), and a partition gets a new owner only after the previous one has released it or has been removed. A group
+// with members of both protocols is a consumer group (classic_member.go, conversion.go).
 //
 // A share group (KIP-932, share_group.go) is a consumer group whose assignments overlap and that has no offsets. Its members only steer
 // fetches: its settings and permissions are those of the catalog's queue with the same name, and its progress is in the partitions.

@@ -21,6 +21,18 @@ const (
 	resumeBatch = 2048
 )
 
+// An assignment takes time for the whole group, so one for each join or leave would make filling or emptying a group quadratic. Each
+// therefore adds to the group's debt, which time pays off. While the debt exceeds maxDebt, changes accumulate for one later assignment, and
+// requests are answered from the previous one.
+const (
+	// The charges are about fifty times what the computation takes. A join must take less time than it is charged even on a busy node, or
+	// members that join one after another would never build up a debt.
+	debtPerMember    = 200 * time.Microsecond
+	debtPerPartition = 20 * time.Microsecond
+	// maxDebt also limits the charge for one assignment, and with that how long the next is deferred.
+	maxDebt = time.Second
+)
+
 // targetState tracks whether the members' targets are current. Targets are not logged: an assignor leaves a balanced assignment as it is,
 // so a new leader computes them again and nothing moves.
 type targetState struct {
@@ -28,6 +40,8 @@ type targetState struct {
 	assigned uint64 // the version that the targets reflect
 	fitted   uint64 // the latest version whose targets did not exceed the group's memory
 	pending  bool   // the group is queued, or its assignment is being computed
+
+	debtFreeAt time.Duration // see maxDebt
 
 	assignor     string
 	catalogIndex uint64
@@ -88,8 +102,11 @@ func (c *consumerGroup) invalidateTarget() {
 	c.enqueue()
 }
 
+// isDeferred reports whether the group's next assignment must wait for a later tick.
+func (c *consumerGroup) isDeferred() bool { return !c.pending && c.debtFreeAt-c.g.l.now > maxDebt }
+
 func (c *consumerGroup) enqueue() {
-	if c.pending {
+	if c.pending || c.isDeferred() {
 		return
 	}
 	l := c.g.l
@@ -106,13 +123,15 @@ func (c *consumerGroup) enqueue() {
 	l.machine.cfg.Notify()
 }
 
-// awaitTarget calls resume once the targets reflect the group as it is now, or with the reason why the request fails.
+// awaitTarget calls resume once the targets reflect the group as it is now, or with the reason why the request fails. It does not wait for
+// a deferred assignment, which would slow down members that join one after another.
 func (c *consumerGroup) awaitTarget(m *activeConsumer, resume func(error)) {
 	m.abort(ErrUnavailable)
-	if c.assigned == c.version {
+	if c.assigned == c.version || c.isDeferred() {
 		c.resume(m, resume)
 		return
 	}
+	c.enqueue()
 	m.waiting = &targetWaiter{m, c.version, c.g.l.now + maxTargetWait, resume}
 	c.waiters = append(c.waiters, m.waiting)
 }
@@ -136,7 +155,7 @@ func (c *consumerGroup) resumeWaiters() (more bool) {
 		if w.member.waiting != w {
 			return true
 		}
-		if w.version > c.assigned && c.g.l.now < w.deadline {
+		if w.version > c.assigned && c.g.l.now < w.deadline && !c.isDeferred() {
 			return false
 		}
 		if more = work >= resumeBatch; more {
@@ -169,7 +188,8 @@ func (c *consumerGroup) abortWaiters(err error) {
 
 func (c *consumerGroup) tickTarget() {
 	c.resumeWaiters()
-	if l := c.g.l; len(c.byID) > 0 && l.now >= c.refreshAt && l.machine.cfg.Catalog().Index() != c.catalogIndex {
+	l := c.g.l
+	if c.assigned != c.version || len(c.byID) > 0 && l.now >= c.refreshAt && l.machine.cfg.Catalog().Index() != c.catalogIndex {
 		c.enqueue()
 	}
 }
@@ -246,8 +266,11 @@ func (c *consumerGroup) installTargets(a *Assignment) {
 	if !c.g.fits(partitionOverhead * (a.size - max(c.table.partitionCount(), c.targetSize))) {
 		c.tooLarge = a.version == c.version
 		c.hasSuspect = slices.ContainsFunc(a.members, func(m assignee) bool { return m.active.subscribedAt > c.fitted })
+		c.debtFreeAt = 0 // the group loses one member per assignment until it fits, and further joins must wait for their refusal
 		return
 	}
+	charge := time.Duration(len(a.members))*debtPerMember + time.Duration(a.size)*debtPerPartition
+	c.debtFreeAt = max(c.debtFreeAt, now) + min(charge, maxDebt)
 	c.assignor, c.targetSize, c.fitted, c.tooLarge = a.assignor, a.size, a.version, false
 	c.g.withheld = slices.Sorted(slices.Values(a.withheld))
 	for _, m := range a.members {
