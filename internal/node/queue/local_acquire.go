@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -28,6 +30,10 @@ const (
 	maxIdleScans = 8
 	// sparseShare is the part of a batch up to which Kafka's consumers get only its locked records, at the cost of decoding it.
 	sparseShare = 4
+	// bridgeBytes is how much a read may pass over to reach the next ready message, which saves loading and verifying a batch again. Each
+	// batch on the way counts as batchCost more.
+	bridgeBytes = 128 << 10
+	batchCost   = 2 << 10
 	// loadDelay postpones old messages that are being loaded from the object store, and unreadableDelay those whose read has failed.
 	loadDelay       = 50 * time.Millisecond
 	unreadableDelay = time.Second
@@ -121,6 +127,8 @@ type localAcquisition struct {
 	allowDelays bool
 	// readAhead extends the next read of messages. It doubles while all are withheld, so a small request passes them in few reads.
 	readAhead uint64
+	// readCount and readCost are the messages that it has read, and their cost in terms of bridgeBytes.
+	readCount, readCost uint64
 }
 
 func (a *localAcquisition) run(ctx context.Context, budget *store.Budget) (err error) {
@@ -223,9 +231,10 @@ func (a *localAcquisition) lockMessages(ctx context.Context, s share.Span) error
 	if a.full = a.Count > 0 && a.reader.result.Bytes > space; a.full {
 		return nil
 	}
+	a.adjustBridge()
 	if !a.allowDelays {
 		a.Schedule = share.Schedule{}
-	} else if err := a.readSchedule(); err != nil {
+	} else if err := a.readSchedule(s.From); err != nil {
 		return err
 	}
 	batches := a.reader.batches
@@ -252,7 +261,7 @@ func (a *localAcquisition) lockMessages(ctx context.Context, s share.Span) error
 	if a.Count == count {
 		a.readAhead = min(2*(a.Withheld-withheld), maxReadAhead)
 	}
-	if len(batches) > 1 && a.Count > count {
+	if len(batches) > 1 && !isSparse(a.Count-count, a.reader.result.Count) {
 		a.records = slices.Grow(a.records, a.reader.result.Bytes)
 	}
 	for _, b := range batches {
@@ -262,26 +271,78 @@ func (a *localAcquisition) lockMessages(ctx context.Context, s share.Span) error
 	return nil
 }
 
+// adjustBridge estimates from the reads so far how many messages make up bridgeBytes. Stored batches are read whole, and need no bridge.
+func (a *localAcquisition) adjustBridge() {
+	r := a.reader
+	if a.form != reader.AsMessages || len(r.batches) == 0 {
+		return
+	}
+	a.readCount += uint64(r.result.Count)
+	a.readCost += uint64(r.result.Bytes + batchCost*(len(r.batches)-1))
+	a.Bridge = bridgeBytes * a.readCount / a.readCost
+}
+
 // appendLocked adds a batch whose span has been narrowed to the locked messages.
 func (a *localAcquisition) appendLocked(b spannedBatch) {
+	whole := wire.Batch(b.Data) // shared with the log, so wire.Slice must not be used
 	switch {
 	case b.Len() == 0:
-	case a.form == reader.AsMessages:
+	case a.form == reader.AsMessages && b.locked == whole.Count():
 		a.records = append(a.records, b.Data...)
+	case a.form == reader.AsMessages:
+		// A gap that is smaller than a header stays, so the reply is never larger than what was read.
+		for r := range a.lockedSlices(b, wire.BatchHeaderSize) {
+			a.records = wire.AppendSlice(a.records, whole, r)
+		}
 	case record.IsPacked(b.Data):
 		a.appendRecordBatch(b.Data[record.HeaderSize:], b.locked)
+	case isSparse(b.locked, uint32(b.Len())):
+		slice := b.Record
+		slice.Data = nil
+		for r := range a.lockedSlices(b, 0) {
+			slice.Data = wire.AppendSlice(slice.Data[:0], whole, r)
+			a.records = store.AppendConverted(a.records, slice)
+		}
 	default:
 		if b.Len() < uint64(record.MessageCount(b.Data)) {
-			whole := wire.Batch(b.Data) // shared with the log, so wire.Slice must not be used
 			r, _ := whole.Range(b.From, uint32(b.Len()), 0)
-			b.Data = slices.Clone(whole[r.Start-wire.BatchHeaderSize : r.End])
-			whole.PutSliceHeader(b.Data, r)
+			b.Data = wire.AppendSlice(nil, whole, r)
 		}
-		if isSparse(b.locked, uint32(b.Len())) {
-			a.appendRecordBatch(store.AppendConverted(nil, b.Record), b.locked)
-		} else {
-			a.records = store.AppendConverted(a.records, b.Record)
+		a.records = store.AppendConverted(a.records, b.Record)
+	}
+}
+
+// lockedSlices yields the parts of a plain batch that have its locked messages, in one pass. A part includes gaps of up to maxGap bytes.
+func (a *localAcquisition) lockedSlices(b spannedBatch, maxGap int) iter.Seq[wire.BatchRange] {
+	return func(yield func(wire.BatchRange) bool) {
+		offset := wire.Batch(b.Data).FirstOffset()
+		at := wire.BatchHeaderSize
+		advanceTo := func(end uint64) {
+			for ; offset < end; offset++ {
+				at += record.FrameLength(b.Data[at:])
+			}
 		}
+		advanceTo(b.From)
+		part := wire.BatchRange{Start: at, End: at}
+		partFrom := offset
+		first := sort.Search(len(a.Ranges), func(i int) bool { return a.Ranges[i].Offset+uint64(a.Ranges[i].Count) > b.From })
+		for _, r := range a.Ranges[first:] {
+			if r.Offset >= b.To {
+				break
+			}
+			advanceTo(r.Offset)
+			if at-part.End > maxGap {
+				if !yield(part) {
+					return
+				}
+				part.Start = at
+				partFrom = offset
+			}
+			advanceTo(min(r.Offset+uint64(r.Count), b.To))
+			part.End = at
+			part.Count = uint32(offset - partFrom)
+		}
+		yield(part)
 	}
 }
 

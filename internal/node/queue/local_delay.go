@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -33,30 +34,43 @@ func (c *Config) delayStep() uint64 {
 	return min(microseconds(max(c.KeepUnread/2, minDelayStep)), share.MaxDelayStep)
 }
 
-// readSchedule decodes the delivery times of the last read. It runs outside Local.mu.
-func (a *localAcquisition) readSchedule() error {
+// readSchedule decodes the delivery times of the last read, which began at from, outside Local.mu. It omits the messages that cannot be
+// locked, since a batch is read again whenever some of its messages are due.
+func (a *localAcquisition) readSchedule(from uint64) error {
+	a.q.mu.Lock()
+	unready := a.q.dispatcher.Unready(share.Span{From: from, To: a.reader.result.Next})
+	a.q.mu.Unlock()
 	times := a.Schedule.Times[:0]
-	for _, b := range a.reader.batches {
+	for i := range a.reader.batches {
+		b := &a.reader.batches[i]
+		needed := func(offset uint64) bool { return b.From <= offset && offset < b.To && !unready.Has(offset) }
 		add := func(offset uint64, value []byte) {
-			if b.From <= offset && offset < b.To {
+			if needed(offset) {
 				at, err := parseDeliveryTime(value, record.BaseTimestamp(b.Data))
 				times = append(times, share.DeliveryTime{Offset: offset, At: at, Invalid: err != nil})
 			}
 		}
 		if a.form == reader.AsStored && record.IsPacked(b.Data) {
+			count := uint32(b.Len() - unready.Count(b.Span))
+			if count > 0 && isSparse(count, record.MessageCount(b.Data)) { // the reply then needs no second pass over the whole batch
+				b.Data = recordbatch.AppendSubset(slices.Clone(b.Data[:record.HeaderSize]), b.Data[record.HeaderSize:], needed)
+			}
 			if err := recordbatch.EachHeader(b.Data[record.HeaderSize:], deliverat.IsName, add); err != nil {
 				return fmt.Errorf("decode the batch at offset %d: %w", b.From, err)
 			}
 			continue
 		}
 		for m := range wire.Batch(b.Data).Messages() {
+			if !needed(m.Offset) {
+				continue
+			}
 			if value, found := deliveryHeader(&m); found {
 				add(m.Offset, value)
 			}
 		}
 	}
 	cfg := &a.q.s.cfg
-	a.Schedule = share.Schedule{Times: times, Wall: cfg.Clock.Now(), MaxStep: cfg.delayStep()}
+	a.Schedule = share.Schedule{Times: times, Unread: unready, Wall: cfg.Clock.Now(), MaxStep: cfg.delayStep()}
 	return nil
 }
 

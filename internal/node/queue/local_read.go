@@ -26,7 +26,8 @@ type queueReader struct {
 	absent  []share.Span // offsets that have no visible message
 }
 
-// spannedBatch is a plain batch or, in the form reader.AsStored, a stored record.
+// spannedBatch is a plain batch or, in the form reader.AsStored, a stored record. An acquisition may replace the body of a packed one with
+// a subset of its records.
 type spannedBatch struct {
 	share.Span
 	reader.Record

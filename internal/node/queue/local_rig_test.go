@@ -40,6 +40,16 @@ type queueRig struct {
 	skew    atomic.Int64 // of the queues' wall clock
 
 	onClock atomic.Pointer[func()] // runs once, when that clock is next read
+
+	fileReads, bytesRead atomic.Int64
+}
+
+func (k *queueRig) countRead(op vfs.Op) error {
+	if op.Kind == vfs.OpRead {
+		k.fileReads.Add(1)
+		k.bytesRead.Add(int64(op.Len))
+	}
+	return nil
 }
 
 func queueTest(t *testing.T, test func(*queueRig)) {
@@ -64,7 +74,7 @@ func newQueueRig(t *testing.T) *queueRig {
 }
 
 func (k *queueRig) boot(t *testing.T) {
-	k.Node, k.sink = teststore.New(t, k.fs, cluster.Standalone("n")), new(deadLetterSink)
+	k.Node, k.sink = teststore.New(t, vfs.NewFaulty(k.fs, k.countRead), cluster.Standalone("n")), new(deadLetterSink)
 	k.s = New(Config{
 		Metadata: k.Metadata, Store: k.Store, Router: k.Router, Peers: k.Peers, Logger: k.Logger, Memory: k.Memory,
 		Clock: clock.Skewed(k.readSkew, nil), KeepUnread: time.Hour,

@@ -13,6 +13,8 @@ type Delivery struct {
 	Session bool
 	// Schedule must cover the batch of each call of Lock, if the queue allows delays.
 	Schedule Schedule
+	// Bridge is the widest gap between ready messages that costs less to read than a further read does. It is at least minBridge.
+	Bridge uint64
 
 	Ranges []wire.DeliveredRange // ascending
 	Count  uint32
@@ -81,14 +83,14 @@ func (d *Dispatcher) Next(v *Delivery) (s Span, scan bool) {
 		v.sweeps, d.sweep.due = true, false // even if it cannot read its messages, the next delivery takes the lowest
 	}
 	if v.from == 0 && v.sweeps {
-		if s, scan = d.nextFrom(d.sweep.from, want); scan {
+		if s, scan = d.nextFrom(d.sweep.from, want, v.Bridge); scan {
 			return s, true
 		} else if s.Len() > 0 {
 			v.from = s.From
 			return s, false
 		}
 	}
-	return d.nextFrom(v.from, want)
+	return d.nextFrom(v.from, want, v.Bridge)
 }
 
 // sweep keeps snoozed messages, which can return without limit, from occupying all workers. While one may be unfinished, every second
@@ -99,13 +101,13 @@ type sweep struct {
 	due        bool
 }
 
-func (d *Dispatcher) nextFrom(from, want uint64) (s Span, scan bool) {
+func (d *Dispatcher) nextFrom(from, want, bridge uint64) (s Span, scan bool) {
 	for {
 		if r, ok := d.ready.first(Span{from, noEnd}); ok {
 			if head, _ := d.ranges.first(r.Span); d.goesAlone(head.value) {
 				want = 1
 			}
-			return d.bridgeShed(r.Head(want), want), false
+			return d.bridgeShed(r.Head(want), want, max(bridge, minBridge)), false
 		}
 		if s = d.nextParked(); s.Len() > 0 {
 			return s, true
@@ -117,17 +119,17 @@ func (d *Dispatcher) nextFrom(from, want uint64) (s Span, scan bool) {
 	}
 }
 
-// maxBridge is the widest gap between ready messages that one read spans.
-const maxBridge = 16
+// minBridge is the gap between ready messages that one read spans whatever their size.
+const minBridge = 16
 
-// bridgeShed extends ready messages to up to want of them across small gaps, which shedding leaves between any two.
-func (d *Dispatcher) bridgeShed(s Span, want uint64) Span {
+// bridgeShed extends ready messages to up to want of them across gaps of at most bridge, which shedding leaves between any two.
+func (d *Dispatcher) bridgeShed(s Span, want, bridge uint64) Span {
 	if d.timetable.size+uint64(len(d.released)) == 0 {
 		return s
 	}
 	want -= s.Len()
 	for next := range d.ready.within(Span{s.To, noEnd}) {
-		if want == 0 || next.From > s.To+maxBridge {
+		if want == 0 || next.From > s.To+bridge {
 			break
 		}
 		next = next.Head(want)
@@ -209,6 +211,13 @@ func (d *Dispatcher) Lock(v *Delivery, batch Span) (locked Span) {
 			continue
 		} else if !ok {
 			break
+		}
+		if unread, ok := v.Schedule.Unread.spans.first(ready.Span); ok {
+			if unread.From == ready.From {
+				batch.From = unread.To
+				continue
+			}
+			ready.To = unread.From
 		}
 		r, _ := d.ranges.first(ready.Head(want))
 		if t, withheld := v.Schedule.firstWithheld(r.Span); withheld && r.value.Deliveries == 0 {

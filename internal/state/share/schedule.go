@@ -44,11 +44,33 @@ func roundUp(at uint64) uint64 { return (at + dueResolution - 1) / dueResolution
 // has made it ready, so no earlier state or clock can make it early. With the zero value, all messages are due.
 type Schedule struct {
 	Times []DeliveryTime // ascending by offset
+	// Unread has the messages that Times omits. One that has become ready since is left to a later delivery.
+	Unread Unready
 	// Wall is the wall clock. It must have been read before the time of the last Advance, or delays would end early.
 	Wall uint64
 	// MaxStep limits one delay.
 	MaxStep uint64
 }
+
+// Unready is a set of offsets that could not be locked at some time. The zero value is empty.
+type Unready struct{ spans offsetSet }
+
+// Unready returns the offsets in s that the cursor has passed, and that are finished, shed, locked or waiting.
+func (d *Dispatcher) Unready(s Span) (u Unready) {
+	for gap := range d.ready.gaps(s.below(d.cursor)) {
+		u.spans = append(u.spans, run[struct{}]{Span: gap})
+	}
+	return u
+}
+
+// Has reports whether an offset is in the set.
+func (u Unready) Has(offset uint64) bool {
+	_, ok := u.spans.first(Span{offset, offset + 1})
+	return ok
+}
+
+// Count returns how many offsets of s are in the set.
+func (u Unready) Count(s Span) uint64 { return u.spans.count(s) }
 
 // firstWithheld returns the first message of a span that is invalid or not due.
 func (s *Schedule) firstWithheld(in Span) (_ DeliveryTime, ok bool) {

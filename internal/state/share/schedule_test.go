@@ -1,6 +1,7 @@
 package share
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/whippetmq/whippet/wire"
@@ -86,5 +87,21 @@ func TestSessionDoesNotHoldAScheduledMessage(t *testing.T) {
 	d.Lock(&Delivery{Token: 1, Limit: 2, Session: true, Schedule: Schedule{Wall: second, MaxStep: MaxDelayStep, Times: times}}, Span{0, 2})
 	if !d.Holds(1, Span{1, 2}) || d.Holds(1, Span{0, 2}) || d.Holds(2, Span{0, 1}) {
 		t.Errorf("%+v", d.ranges)
+	}
+}
+
+// The header of such a message has not been read, so it could be delivered early.
+func TestMessageThatBecameReadyDuringAReadIsPassed(t *testing.T) {
+	d := withBacklog(defaults, 3)
+	batch := Span{0, 3}
+	later := []DeliveryTime{{Offset: 1, At: 10 * second}}
+	d.Lock(&Delivery{Token: 1, Limit: 1, Schedule: Schedule{Times: later, Wall: second, MaxStep: MaxDelayStep}}, Span{1, 2})
+	v := Delivery{Token: 2, Limit: 9, Schedule: Schedule{Unread: d.Unready(batch), Wall: second, MaxStep: MaxDelayStep}}
+	d.RecheckSchedule()
+	d.Advance(2*second, batch)
+	d.Lock(&v, batch)
+	want := []wire.DeliveredRange{{Offset: 0, Count: 1, Deliveries: 1}, {Offset: 2, Count: 1, Deliveries: 1}}
+	if !slices.Equal(v.Ranges, want) || !d.Available() {
+		t.Errorf("locked %v, want %v and offset 1 for the next delivery", v.Ranges, want)
 	}
 }
