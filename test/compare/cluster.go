@@ -63,8 +63,8 @@ func clusterSettings(nodes int, ports func(node int) string) string {
 	return text + "]\n"
 }
 
-// newWhippetCluster configures nodes with default settings, plus the given lines. Like those of the other systems, their topics do not
-// flush unless a row asks for it. If profiles names a directory, each node writes a CPU profile there.
+// newWhippetCluster configures nodes with default settings, plus the given lines. If profiles names a directory, each node writes a CPU
+// profile there.
 func newWhippetCluster(ctx context.Context, program, dir, profiles string, nodes int, settings ...string) (*cluster, error) {
 	if profiles != "" {
 		if err := os.MkdirAll(profiles, 0o750); err != nil {
@@ -79,7 +79,6 @@ func newWhippetCluster(ctx context.Context, program, dir, profiles string, nodes
 	config := fmt.Sprintf(`http.enabled = false
 quic.enabled = false
 websocket.enabled = false
-cluster.default_write_caching = true
 kafka.anonymous_user = "iggy"
 kafka.address = %q
 tcp.address = %q

@@ -66,6 +66,7 @@ func (g *gatewayRun) parseCommon(flags *flag.FlagSet, args []string) error {
 	flags.BoolVar(&g.withKafka, "kafka", true, "measure Kafka too")
 	flags.StringVar(&g.before, "before", "", "another whippet program, which is measured in place of Kafka")
 	flags.StringVar(&g.profiles, "profiles", "", "directory for CPU profiles of Whippet's nodes")
+	g.addCachingFlag(flags)
 	if err := g.run.parse(flags, args); err != nil {
 		return err
 	}
@@ -130,15 +131,17 @@ func (g *gatewayRun) withClusters(ctx context.Context, nodes int, compare cluste
 	}
 	configure := []func(dir string) (*cluster, error){
 		func(dir string) (*cluster, error) {
-			return newWhippetCluster(ctx, g.program, dir, g.profiles, nodes, secure.whippet)
+			return newWhippetCluster(ctx, g.program, dir, g.profiles, nodes, secure.whippet, g.caching.whippetSettings("whippet"))
 		},
 	}
 	if g.kafka != nil {
-		configure = append(configure, func(dir string) (*cluster, error) { return newKafkaCluster(ctx, g.kafka, dir, nodes, secure.kafka) })
+		configure = append(configure, func(dir string) (*cluster, error) {
+			return newKafkaCluster(ctx, g.kafka, dir, nodes, secure.kafka, g.caching.kafkaSettings())
+		})
 	}
 	if g.before != "" {
 		configure = append(configure, func(dir string) (*cluster, error) {
-			c, err := newWhippetCluster(ctx, g.before, dir, "", nodes, secure.whippet)
+			c, err := newWhippetCluster(ctx, g.before, dir, "", nodes, secure.whippet, g.caching.whippetSettings("before"))
 			if err == nil {
 				c.name = "Before"
 			}

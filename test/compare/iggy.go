@@ -34,8 +34,9 @@ type iggyRun struct {
 
 // iggyContestant starts a new cluster for each turn, so that no idle one takes CPU time or memory.
 type iggyContestant struct {
-	name      string
-	configure func(ctx context.Context, dir string, nodes int) (*servers, error)
+	name       string
+	durability string // of its topics
+	configure  func(ctx context.Context, dir string, nodes int) (*servers, error)
 }
 
 func runIggy(ctx context.Context, args []string) error {
@@ -69,6 +70,7 @@ func (r *iggyRun) parseFlags(args []string) (loads []iggyLoad, err error) {
 	flags.StringVar(&r.server, "iggy-server", "", "Iggy's server")
 	flags.StringVar(&r.profiles, "profiles", "", "directory for the CPU profiles of Whippet's last turn")
 	flags.BoolVar(&r.latency, "latency", false, "repeat each workload at half the rate of the slowest system")
+	r.addCachingFlag(flags)
 	err = r.parse(flags, args)
 	if err != nil {
 		return nil, err
@@ -83,19 +85,20 @@ func (r *iggyRun) parseFlags(args []string) (loads []iggyLoad, err error) {
 
 // contestants begins with this build.
 func (r *iggyRun) contestants() []iggyContestant {
-	whippet := func(name, program, profiles string) iggyContestant {
-		return iggyContestant{name, func(ctx context.Context, dir string, nodes int) (*servers, error) {
-			return newNativeServers(ctx, program, dir, profiles, nodes)
+	whippet := func(name, build, program, profiles string) iggyContestant {
+		return iggyContestant{name, r.caching.iggyDurability(build), func(ctx context.Context, dir string, nodes int) (*servers, error) {
+			return newNativeServers(ctx, program, dir, profiles, nodes, r.caching.whippetSettings(build))
 		}}
 	}
-	all := []iggyContestant{whippet(columnWhippet, r.program, r.profiles)}
+	all := []iggyContestant{whippet(columnWhippet, "whippet", r.program, r.profiles)}
 	for _, program := range r.earlier {
-		all = append(all, whippet(filepath.Base(program), program, ""))
+		all = append(all, whippet(filepath.Base(program), "before", program, ""))
 	}
 	if r.server != "" {
-		all = append(all, iggyContestant{columnIggy, func(ctx context.Context, dir string, nodes int) (*servers, error) {
+		iggy := func(ctx context.Context, dir string, nodes int) (*servers, error) {
 			return newIggyServers(ctx, r.server, dir, nodes)
-		}})
+		}
+		all = append(all, iggyContestant{columnIggy, r.caching.iggyDurability("iggy"), iggy})
 	}
 	return all
 }

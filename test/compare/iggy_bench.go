@@ -31,7 +31,7 @@ type iggyResult struct {
 }
 
 // runIggyBench runs the client in dir. It replaces the streams of an earlier run.
-func runIggyBench(ctx context.Context, program, dir, address string, l iggyLoad) (iggyResult, error) {
+func runIggyBench(ctx context.Context, program, dir, address, durability string, l iggyLoad) (iggyResult, error) {
 	out, err := os.MkdirTemp(dir, "report-")
 	if err != nil {
 		return iggyResult{}, err
@@ -40,7 +40,7 @@ func runIggyBench(ctx context.Context, program, dir, address string, l iggyLoad)
 	if l.rate > 0 {
 		args = append(args, "-r", fmt.Sprint(l.rate*l.size, "B"))
 	}
-	args = append(args, "pinned-producer", "-p", strconv.Itoa(l.producers))
+	args = append(args, "--durability", durability, "pinned-producer", "-p", strconv.Itoa(l.producers))
 	args = append(args, "tcp", "--server-address", address, "--nodelay", "output", "-o", out)
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = dir

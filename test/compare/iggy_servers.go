@@ -28,7 +28,7 @@ func newIggyServers(ctx context.Context, program, dir string, nodes int) (*serve
 			cmd.Args = append(cmd.Args, "--replica-id", id)
 		}
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "IGGY_CONFIG_PATH="+file, "IGGY_SYSTEM_PATH="+filepath.Join(dir, id), "IGGY_TCP_ADDRESS="+clients[node])
+		cmd.Env = append(os.Environ(), "IGGY_CONFIG_PATH="+file, "IGGY_PATH="+filepath.Join(dir, id), "IGGY_TCP_ADDRESS="+clients[node])
 		return cmd
 	}
 	// A node dials the later ones, and retries only after five seconds, by when they have elected another primary.
@@ -37,8 +37,8 @@ func newIggyServers(ctx context.Context, program, dir string, nodes int) (*serve
 }
 
 // newNativeServers configures Whippet's nodes, and returns them with the addresses for Iggy's protocol.
-func newNativeServers(ctx context.Context, program, dir, profiles string, nodes int) (*servers, error) {
-	c, err := newWhippetCluster(ctx, program, dir, profiles, nodes)
+func newNativeServers(ctx context.Context, program, dir, profiles string, nodes int, settings string) (*servers, error) {
+	c, err := newWhippetCluster(ctx, program, dir, profiles, nodes, settings)
 	if err != nil {
 		return nil, err
 	}

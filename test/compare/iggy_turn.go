@@ -29,7 +29,7 @@ func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l i
 	defer s.stop(r.profiles != "")
 	empty := iggyLoad{batch: 1, size: 1, producers: l.producers, batches: 10, rate: 200 * l.producers} // a shorter run crashes the client
 	runEmpty := func(ctx context.Context) error {
-		_, err := runIggyBench(ctx, r.client, dir, s.addresses[0], empty)
+		_, err := runIggyBench(ctx, r.client, dir, s.addresses[0], c.durability, empty)
 		return err
 	}
 	starting, started := context.WithTimeout(ctx, startLimit)
@@ -49,7 +49,7 @@ func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l i
 		return result, err
 	}
 	began := s.cpu()
-	result, err = runIggyBench(ctx, r.client, dir, s.addresses[0], l)
+	result, err = runIggyBench(ctx, r.client, dir, s.addresses[0], c.durability, l)
 	result.CPU = each(s.cpu()-began-setup, l.messages())
 	return result, err
 }

@@ -29,6 +29,8 @@ func main() {
 		err = runIggy(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "floor-node":
 		err = runFloorNode(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "volume-server":
+		err = runVolumeServer(os.Args[2:])
 	default:
 		err = runSystems(ctx, os.Args[1:])
 	}

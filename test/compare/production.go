@@ -87,6 +87,7 @@ func (p *productionRun) parse(args []string) error {
 	describeUsage(flags, "Compares the end-to-end latency of Whippet and Kafka on three nodes with TLS, at a fixed rate.\n"+
 		"It needs Linux, an idle machine, and java and mvn on the path.")
 	p.addProgramFlags(flags)
+	p.addCachingFlag(flags)
 	systems := flags.String("systems", "kafka,whippet", "systems, in the order of their runs")
 	only := flags.String("only", "steady,catch-up,restart", "scenarios, separated by commas")
 	flags.Float64Var(&p.rate, "rate", 0, "records per second (default: half of the first system's maximum)")

@@ -32,9 +32,9 @@ func (d *testbed) open(ctx context.Context, system string) error {
 		return err
 	}
 	if system == "kafka" {
-		d.cluster, err = newKafkaCluster(ctx, p.kafka, dir, productionNodes, secure.kafka)
+		d.cluster, err = newKafkaCluster(ctx, p.kafka, dir, productionNodes, secure.kafka, p.caching.kafkaSettings())
 	} else {
-		d.cluster, err = newWhippetCluster(ctx, p.program, dir, p.profiles, productionNodes, secure.whippet)
+		d.cluster, err = newWhippetCluster(ctx, p.program, dir, p.profiles, productionNodes, secure.whippet, p.caching.whippetSettings("whippet"))
 	}
 	if err != nil {
 		return err

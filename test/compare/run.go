@@ -24,6 +24,8 @@ type run struct {
 	rounds, megabytes int
 	duration, warmUp  time.Duration
 	timeout           time.Duration
+	caching           caching
+	slowVolume        bool
 
 	sizes    []int  // of the clusters
 	dir      string // temporary
@@ -36,6 +38,12 @@ func (r *run) addProgramFlags(flags *flag.FlagSet) {
 	flags.StringVar(&r.bin, "bin", "", "directory that keeps the other servers between runs (default: a temporary directory)")
 	flags.StringVar(&r.jsonFile, "json", "", "write the rows, with every sample, to this file")
 	flags.DurationVar(&r.timeout, "timeout", 90*time.Second, "limit of each step, such as a start or a run beyond its length")
+	flags.BoolVar(&r.slowVolume, "slow-volume", false, "keep the data on an imitation of a cloud volume (needs root, FUSE and mkfs.xfs)")
+}
+
+func (r *run) addCachingFlag(flags *flag.FlagSet) {
+	r.caching = cachingByDefault
+	flags.Var(&r.caching, "caching", "the `systems` that acknowledge without a flush, of whippet, before, kafka and iggy; the others flush")
 }
 
 // parse adds the common flags to those of a comparison, and reads the command line.
@@ -78,7 +86,7 @@ func (r *run) execute(ctx context.Context, compare func() error) (err error) {
 	if r.dir, err = os.MkdirTemp("", "whippet-compare-"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(r.dir)) }()
+	defer func(dir string) { err = errors.Join(err, os.RemoveAll(dir)) }(r.dir)
 	if r.bin, err = filepath.Abs(cmp.Or(r.bin, r.dir)); err != nil {
 		return err
 	}
@@ -87,6 +95,14 @@ func (r *run) execute(ctx context.Context, compare func() error) (err error) {
 		if err := build(ctx, filepath.Join("..", ".."), "./cmd/whippet", r.program); err != nil {
 			return err
 		}
+	}
+	if r.slowVolume {
+		volume, mountErr := mountSlowVolume(ctx, r.dir)
+		defer func() { err = errors.Join(err, volume.unmount(ctx)) }()
+		if mountErr != nil {
+			return fmt.Errorf("-slow-volume: %w", mountErr)
+		}
+		r.dir = volume.path
 	}
 	err = compare()
 	return errors.Join(append(r.failures, err, ctx.Err())...)

@@ -141,7 +141,7 @@ func (s *systemsRun) compare(ctx context.Context, nodes int) {
 		s.warm(ctx, kafka, nodes)
 	}
 	whippet = s.deploy(ctx, func(dir string) (system, error) {
-		c, err := newWhippetCluster(ctx, s.program, dir, "", nodes)
+		c, err := newWhippetCluster(ctx, s.program, dir, "", nodes, whippetCaching) // the durable rows ask for flushes
 		return &whippetSystem{cluster: c}, err
 	})
 	for i, r := range s.selected {
