@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -18,6 +19,7 @@ const capacityPartitions = 6
 type capacityRow struct {
 	name          string
 	records, size int // of a batch, and of each value
+	partitions    int // 0 = capacityPartitions
 	inFlight      int // requests of each producer
 	groups        int // that read at the tail; 0 = one reads the backlog afterwards
 	tls           bool
@@ -25,12 +27,15 @@ type capacityRow struct {
 	produce, consume float64 // the targets on one node, relative to Kafka
 }
 
+func (r capacityRow) width() int { return cmp.Or(r.partitions, capacityPartitions) }
+
 var capacityRows = []capacityRow{
 	{name: "16x1kb", records: 16, size: 1000, inFlight: 5, produce: 1.5, consume: 0.7},
 	{name: "150x100b", records: 150, size: 100, inFlight: 5, produce: 1.5, consume: 0.7},
 	{name: "250x1kb", records: 250, size: 1000, inFlight: 5, produce: 1.2, consume: 0.7},
 	{name: "1x100b", records: 1, size: 100, inFlight: 5, produce: 2, consume: 0.5},
 	{name: "1x1kb-synchronous", records: 1, size: 1000, inFlight: 1, produce: 2, consume: 0.5},
+	{name: "16x1kb-24-partitions", records: 16, size: 1000, partitions: 24, inFlight: 5},
 	{name: "five-groups", records: 16, size: 1000, inFlight: 5, groups: 5, produce: 1.5},
 	{name: "16x1kb-tls", records: 16, size: 1000, inFlight: 5, tls: true, produce: 1.5, consume: 1.5},
 	{name: "five-groups-tls", records: 16, size: 1000, inFlight: 5, groups: 5, tls: true, produce: 1.5},
@@ -166,7 +171,7 @@ func (g *capacityRun) compareRow(ctx context.Context, clusters []*cluster, nodes
 
 // runRow produces to a new topic, verifies it, and consumes it as a backlog if no group read the tail. It returns the phases, or none.
 func (g *capacityRun) runRow(ctx context.Context, c *cluster, row capacityRow) (phases []phase, ok bool) {
-	err := c.withTopic(ctx, capacityPartitions, g.timeout+4*g.duration, func(ctx context.Context, topic string) error {
+	err := c.withTopic(ctx, row.width(), g.timeout+4*g.duration, func(ctx context.Context, topic string) error {
 		ctx, disconnect := context.WithCancel(ctx)
 		defer disconnect()
 		load, err := connectLoad(ctx, c, topic, row)
@@ -176,7 +181,7 @@ func (g *capacityRun) runRow(ctx context.Context, c *cluster, row capacityRow) (
 		if err := touchMemory(g.megabytes * 1e6); err != nil {
 			return err
 		}
-		limit := math.Ceil(float64(g.megabytes) * 1e6 / float64(capacityPartitions*row.records*row.size))
+		limit := math.Ceil(float64(g.megabytes) * 1e6 / float64(row.width()*row.records*row.size))
 		produced, err := g.measure(c, func() (int64, error) { return load.produce(g.duration, int64(limit)) })
 		if err != nil {
 			return err

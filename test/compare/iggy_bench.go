@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"time"
 )
 
 // iggyLoad is one run of Iggy's benchmark client, in which each producer has a partition of its own and one batch in flight.
@@ -18,6 +19,7 @@ type iggyLoad struct {
 
 	batches int // of each producer
 	rate    int // messages per second of all producers; 0 = as many as possible
+	warmUp  time.Duration
 }
 
 func (l iggyLoad) messages() int { return l.batch * l.batches * l.producers }
@@ -39,6 +41,9 @@ func runIggyBench(ctx context.Context, program, dir, address, durability string,
 	args := []string{"-m", strconv.Itoa(l.size), "-P", strconv.Itoa(l.batch), "-b", strconv.Itoa(l.batches)}
 	if l.rate > 0 {
 		args = append(args, "-r", fmt.Sprint(l.rate*l.size, "B"))
+	}
+	if l.warmUp > 0 {
+		args = append(args, "--warmup-time", l.warmUp.String())
 	}
 	args = append(args, "--durability", durability, "pinned-producer", "-p", strconv.Itoa(l.producers))
 	args = append(args, "tcp", "--server-address", address, "--nodelay", "output", "-o", out)
