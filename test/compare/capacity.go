@@ -69,7 +69,7 @@ func runCapacity(ctx context.Context, args []string) (err error) {
 	if g.cores, err = chooseCores(); err != nil {
 		return err
 	}
-	g.confine = g.cores.confineServer
+	g.adjust = g.cores.confineServer
 	return g.withSystems(ctx, func() error {
 		if err := g.cores.confineClient(ctx); err != nil {
 			return err

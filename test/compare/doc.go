@@ -28,7 +28,11 @@
 //
 // The ordinary comparison has four producers send small keyed records at a fixed rate, and a consumer read the tail. It reports latency,
 // and the servers' CPU time, context switches, reads and writes per record. Its floor is a set of processes that only pass the messages.
-// In these four comparisons, -before FILE measures another build of Whippet in place of Kafka.
+//
+//	go run . operations [-nodes 1,3] [-only commit-16,10000-partitions,...] [-rounds 3] [-duration 1.5s] [-json FILE]
+//
+// The operations comparison has workers repeat one step each: a single send, a commit, a transaction, the acknowledgement of jobs, or the
+// creation of a topic. In these five comparisons, -before FILE measures another build of Whippet in place of Kafka.
 //
 //	go run . production [-systems kafka,whippet] [-only steady,catch-up,restart] [-rate N] [-chart FILE.svg] [-json FILE]
 //
@@ -40,6 +44,10 @@
 //
 // The Iggy comparison runs the producers of Iggy's benchmark client against Whippet, Iggy's server and earlier releases of Whippet. Each
 // figure is compared with the best of those releases.
+//
+// Except in the first comparison, each system has its default durability: Whippet flushes before it acknowledges, and Kafka and Iggy do
+// not. -caching lists the systems that do not, so with an empty list all of them flush. -slow-volume keeps the data on an imitation of a
+// cloud volume.
 //
 // This is a module of its own, so that its dependencies never enter the product's. go.mod pins NATS's server, kafka/pom.xml pins Kafka's
 // jars (java and mvn must be on the path), and Whippet is built from the checkout unless -whippet names a binary. The servers keep their

@@ -27,8 +27,8 @@ type gatewayRun struct {
 	rate       float64 // of the latency runs; 0 = half of Kafka's produce throughput
 	report     report
 
-	tls     bool
-	confine func(*exec.Cmd) *exec.Cmd // to some of the cores; nil = the servers use all
+	tls    bool
+	adjust func(*exec.Cmd) *exec.Cmd // changes how each server is started; may be nil
 }
 
 func runGateway(ctx context.Context, args []string) (err error) {
@@ -161,8 +161,8 @@ func (g *gatewayRun) withClusters(ctx context.Context, nodes int, compare cluste
 			continue
 		}
 		c.tls = secure.client
-		if command := c.command; g.confine != nil {
-			c.command = func(node int) *exec.Cmd { return g.confine(command(node)) }
+		if command := c.command; g.adjust != nil {
+			c.command = func(node int) *exec.Cmd { return g.adjust(command(node)) }
 		}
 		defer c.stop(g.profiles != "")
 		if took, err := g.measureStart(ctx, c); g.succeeded(ctx, c.name, err) {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 var iggyLoads = []iggyLoad{
@@ -21,6 +22,9 @@ var iggyLoads = []iggyLoad{
 	{name: "1x100b-1", batch: 1, size: 100, producers: 1},
 	{name: "1x100b-8", batch: 1, size: 100, producers: 8},
 }
+
+// linksOpenWithin covers the random pause after which Iggy's client connects to the other nodes. Until then its sends are forwarded.
+const linksOpenWithin = 2200 * time.Millisecond
 
 // iggyRun compares Whippet with Iggy's server and with its own earlier releases, under Iggy's benchmark client.
 type iggyRun struct {
@@ -113,6 +117,9 @@ func (r *iggyRun) compare(ctx context.Context, nodes int, l iggyLoad) {
 	}
 	messages := min(int(trial.Rate*r.duration.Seconds()), r.megabytes*1e6/l.size)
 	l.batches = max(l.batches, messages/l.batch/l.producers)
+	if nodes > 1 {
+		l.warmUp = linksOpenWithin
+	}
 	rates := r.measure(ctx, nodes, l).medians(func(res iggyResult) float64 { return res.Rate })
 	if r.latency && len(rates) > 0 {
 		l.rate = int(slices.Min(slices.Collect(maps.Values(rates))) / 2)

@@ -44,13 +44,15 @@ func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l i
 		return result, err
 	}
 	setup := s.cpu() - ready
-	err = touchMemory(nodes * (heapBytes + l.messages()*(l.size+storedOverhead)))
+	withWarmUp := 1 + l.warmUp.Seconds()/r.duration.Seconds()
+	err = touchMemory(nodes * (heapBytes + int(withWarmUp*float64(l.messages()*(l.size+storedOverhead)))))
 	if err != nil {
 		return result, err
 	}
 	began := s.cpu()
 	result, err = runIggyBench(ctx, r.client, dir, s.addresses[0], c.durability, l)
-	result.CPU = each(s.cpu()-began-setup, l.messages())
+	warmUpMessages := int(result.Rate * l.warmUp.Seconds()) // an estimate, since the client does not report them
+	result.CPU = each(s.cpu()-began-setup, l.messages()+warmUpMessages)
 	return result, err
 }
 

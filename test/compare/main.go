@@ -25,6 +25,8 @@ func main() {
 		err = runCapacity(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "ordinary":
 		err = runOrdinary(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "operations":
+		err = runOperations(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "iggy":
 		err = runIggy(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "floor-node":
