@@ -187,9 +187,13 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	<-closed
 }
 
+// drain answers requests in order. Produce requests that have shared a flush share a write.
 func (c *conn) drain(queue <-chan exchange) {
 	for x := range queue {
-		c.answer(x, false)
+		if !x.produce.finished() {
+			c.sendPostponed()
+		}
+		c.answer(x, x.produce != nil && len(queue) > 0)
 		// Only after the response is written: at 0 the reader may use the writer's fields.
 		c.queued.Add(-1)
 	}

@@ -17,13 +17,13 @@ const (
 	maxUnsent = 4 << 10
 )
 
-// answer responds to a request unless the connection is closed, and releases its memory. more says that the caller answers another
-// request at once, whose finisher will not wait.
+// answer responds to a request unless the connection is closed, and releases its memory. more says that the caller has another
+// request, and calls sendPostponed before it waits for that one.
 func (c *conn) answer(x exchange, more bool) {
 	if c.ctx.Err() == nil {
 		err := c.recovered(func() error { return c.respond(&x, more) })
-		if c.unsent != nil && (err != nil || !more) {
-			err = errors.Join(err, c.write()) // this request had no response to carry them
+		if err != nil || !more {
+			c.sendPostponed() // this request may have had no response to carry them
 		}
 		if err != nil {
 			c.logClose(err)
@@ -32,6 +32,17 @@ func (c *conn) answer(x exchange, more bool) {
 	}
 	c.release(x)
 	c.progress.answered.Add(1)
+}
+
+func (c *conn) sendPostponed() {
+	if c.unsent == nil || c.ctx.Err() != nil {
+		return
+	}
+	err := c.write()
+	if err != nil {
+		c.logClose(err)
+		c.abort()
+	}
 }
 
 // release returns the memory of a request and its response.
