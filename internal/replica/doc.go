@@ -8,8 +8,8 @@
 // goroutine at a time runs all groups of the shard: it takes the whole inbox, steps messages and proposals of the groups that have any,
 // handles what raft wants done, writes, applies, and gives the shard up. It is the shard's loop, or a submitter that found the shard idle
 // (Group.TrySubmitInline). Everything a group owns (its raft node, its waiters, its Machine's admission state) belongs to the goroutine
-// that runs the shard; other goroutines post to the inbox or read the atomics behind Group.Status. Besides the shards there are a log
-// writer per shard (for groups that flush before they acknowledge), one writer of terms and votes, one of suspicions, one that has the
+// that runs the shard; other goroutines post to the inbox or read the atomics behind Group.Status. Besides the shards there are two log
+// writers (which flush, for the metadata and for the partitions), one writer of terms and votes, one of suspicions, one that has the
 // system begin to write to the device, a keeper (checkpoints, background flushes) and a reaper (deletion of segments). Open starts these; a
 // copy or a repair has a goroutine while it lasts. All have ended when Close returns.
 //

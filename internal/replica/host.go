@@ -40,6 +40,7 @@ type Host struct {
 	shards     []*shard // the first is the metadata's
 	gate       *admission.Gate
 	votes      *votesWriter
+	writers    [2]*writer // of the metadata, and of the partitions
 	suspicions *backlog[suspicionNote]
 
 	truncations *loglimit.Limit // a power failure affects all groups
@@ -136,6 +137,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	h.stalls = loglimit.New(5, time.Minute)
 	h.truncations = loglimit.New(5, time.Minute)
 	h.keeper, h.reaper = newKeeper(h), newKeeper(h)
+	h.writers = [...]*writer{newWriter(h, 0), newWriter(h, 1)}
 	for i := range h.cfg.Shards + 1 {
 		h.shards = append(h.shards, newShard(h, i))
 	}
@@ -152,7 +154,9 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 func (h *Host) start() {
 	for _, s := range h.shards {
 		go s.loop()
-		h.workers.Go(func() { s.writer.jobs.work(h.stop, s.writer.run) })
+	}
+	for _, w := range h.writers {
+		h.workers.Go(func() { w.jobs.work(h.stop, w.run) })
 	}
 	h.workers.Go(func() { h.writeback.Run(h.stop) })
 	if j := h.journal; j.Journal != nil {
@@ -421,7 +425,9 @@ func (h *Host) manualWorkers() []Worker {
 	var ws, writers []Worker
 	for i, s := range h.shards {
 		ws = append(ws, Worker{Name: fmt.Sprintf("shard %d", i), Run: s.turn, Steps: func() uint64 { return s.advanced }})
-		write := func() bool { return drain(s.writer.jobs, s.writer.run) }
+	}
+	for i, w := range h.writers {
+		write := func() bool { return drain(w.jobs, w.run) }
 		writers = append(writers, Worker{Name: fmt.Sprintf("log writer %d", i), Run: write})
 	}
 	if j := h.journal; j.Journal != nil {

@@ -216,13 +216,14 @@ func (b *inbox) free() bool {
 	return true
 }
 
-// postJobs is post for storage work that ended.
-func (b *inbox) postJobs(jobs []*job) {
+// addJobs adds storage work that has ended. If run is true, the caller must run the shard or signal it.
+func (b *inbox) addJobs(jobs []*job) (run bool) {
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	for _, j := range jobs {
 		b.items = append(b.items, item{g: j.g, job: j})
 	}
-	b.unlockAndWake()
+	return b.claim()
 }
 
 // end refuses everything when the inbox is empty, and reports whether it was.

@@ -25,7 +25,7 @@ func (g *Group) TrySubmitInline(r Request) error {
 	return err
 }
 
-// runInline runs the shard on the goroutine of a submitter.
+// runInline runs the shard on the goroutine of a submitter, or of its writer.
 func (s *shard) runInline() {
 	if s.host.cfg.Manual {
 		s.inbox.signal()

@@ -27,7 +27,7 @@ type storeState struct {
 }
 
 // job is one MsgStorageAppend that could not be done at once. A group's jobs are done in order: the vote first (votes
-// writer), then the entries (written here, or written and flushed by the log writer), then the responses are delivered.
+// writer), then the entries (usually written here, and flushed by the log writer), then the responses are delivered.
 type job struct {
 	g            *Group
 	m            *raftpb.Message
@@ -128,6 +128,10 @@ func (g *Group) pump() {
 		if j.flush || j.write != nil && g.flushesWrites() { // it may have been queued before caching ended
 			g.started++
 			s.unwritten.writer += j.write.Bytes()
+			// The writer marks a configuration before it is written, and can wait for a full disk without holding up the shard.
+			if !j.reconfigures && !g.full.Load() {
+				j.write.TryAppend()
+			}
 			s.writer.jobs.put(j)
 			continue
 		}

@@ -48,6 +48,12 @@ func (b *backlog[T]) take(empty []T) []T {
 	return items
 }
 
+func (b *backlog[T]) empty() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.items) == 0
+}
+
 // work runs round whenever there is something, until stop is closed and nothing is left.
 func (b *backlog[T]) work(stop <-chan struct{}, round func([]T)) {
 	var spare []T
@@ -73,20 +79,26 @@ func (b *backlog[T]) work(stop <-chan struct{}, round func([]T)) {
 	}
 }
 
-// writer writes and flushes what has to be durable before it is acknowledged: one per shard. All jobs that wait are one
-// round, in which every file is flushed once. It neither waits for more jobs nor overlaps rounds: either gains 2 % at most, because CPU
-// is the limit once several batches share a flush.
+// writer makes writes durable before they are acknowledged. All jobs that wait are one round, in which every file is flushed once, and
+// the shards write the next round meanwhile.
+//
+// The partitions of all shards share one, so a write waits for at most the round in progress and its own. With one for each shard, it
+// would also wait for the other writers' turns at the journal. The metadata has its own.
 type writer struct {
-	shard *shard
-	jobs  *backlog[*job]
+	host   *Host
+	number uint32
+	jobs   *backlog[*job]
 
 	writes []*segment.Write
 	round  []*job
+	shards []*shard // that wait for the round
 }
 
-func newWriter(s *shard) *writer { return &writer{shard: s, jobs: newBacklog[*job]()} }
+func newWriter(h *Host, number uint32) *writer {
+	return &writer{host: h, number: number, jobs: newBacklog[*job]()}
+}
 
-// run is one round. Every job goes back to the shard, also one that was skipped, and in the order in which it came: the shard counts them
+// run is one round. Every job goes back to its shard, also one that was skipped, and in the order in which it came: the shard counts them
 // (started), and takes the next one of a group for its first.
 func (w *writer) run(jobs []*job) {
 	w.writes, w.round = w.writes[:0], w.round[:0]
@@ -98,7 +110,7 @@ func (w *writer) run(jobs []*job) {
 			continue
 		}
 		if j.reconfigures {
-			wait := w.shard.host.cfg.DiskWaits.Begin(uint32(w.shard.number))
+			wait := w.host.cfg.DiskWaits.Begin(w.number)
 			j.err = j.g.files.markReconfigured()
 			wait.End()
 			if j.err != nil {
@@ -110,10 +122,10 @@ func (w *writer) run(jobs []*job) {
 		w.round = append(w.round, j)
 	}
 	if len(w.writes) > 0 {
-		h := w.shard.host
+		h := w.host
 		began := h.cfg.Clock.Mono()
 		_ = segment.Flush(w.writes, h.parallel(flushParallel)) // each write has its own outcome
-		h.flushes.Observe(uint32(w.shard.number), h.cfg.Clock.Mono()-began)
+		h.flushes.Observe(w.number, h.cfg.Clock.Mono()-began)
 		w.withBallast()
 		for _, j := range w.round {
 			if j.err = j.write.Err(); j.err != nil {
@@ -125,15 +137,38 @@ func (w *writer) run(jobs []*job) {
 		clear(w.writes)
 		clear(w.round)
 	}
-	w.shard.inbox.postJobs(jobs)
+	w.giveBack(jobs)
+}
+
+// giveBack returns jobs to their shards. If no further round is due, the writer runs one of them itself, which saves a wake-up.
+func (w *writer) giveBack(jobs []*job) {
+	for _, j := range jobs {
+		s := j.g.shard
+		if len(s.flushed) == 0 {
+			w.shards = append(w.shards, s)
+		}
+		s.flushed = append(s.flushed, j)
+	}
+	for i, s := range w.shards {
+		idle := s.inbox.addJobs(s.flushed)
+		clear(s.flushed)
+		s.flushed = s.flushed[:0]
+		switch {
+		case idle && i == len(w.shards)-1 && w.jobs.empty():
+			s.runInline()
+		case idle:
+			s.inbox.signal()
+		}
+	}
+	w.shards = w.shards[:0]
 }
 
 // withBallast releases the ballast, and retries the writes that failed on a full disk once.
 func (w *writer) withBallast() {
 	// It takes the others out of w.writes, so run reads the outcomes from the jobs.
 	short := slices.DeleteFunc(w.writes, func(x *segment.Write) bool { return !isDiskFull(x.Err()) })
-	if len(short) > 0 && w.shard.host.dir.Space.ReleaseBallast() {
-		_ = segment.Flush(short, w.shard.host.parallel(flushParallel))
+	if len(short) > 0 && w.host.dir.Space.ReleaseBallast() {
+		_ = segment.Flush(short, w.host.parallel(flushParallel))
 	}
 }
 
@@ -169,6 +204,8 @@ func (w *votesWriter) run(turns []votesTurn) {
 		for _, j := range t.jobs {
 			j.err = err
 		}
-		t.shard.inbox.postJobs(t.jobs)
+		if t.shard.inbox.addJobs(t.jobs) {
+			t.shard.inbox.signal()
+		}
 	}
 }

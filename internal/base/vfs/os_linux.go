@@ -51,7 +51,7 @@ func (f *osFile) WritevAt(bufs [][]byte, off int64) (int, error) {
 	return n, nil
 }
 
-func (f *osFile) Datasync() error { return f.retry("fdatasync", unix.Fdatasync) }
+func (f *osFile) Datasync() error { return f.retry("fdatasync", fdatasync) }
 
 func (f *osFile) Preallocate(off, n int64) error {
 	err := f.retry("fallocate", func(fd int) error {

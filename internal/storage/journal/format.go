@@ -66,7 +66,7 @@ func batchSectors(bytes int) uint64 {
 }
 
 // encodeBatch fills dst, which is batchSectors(bytes) long, with a batch that starts at sector first.
-func encodeBatch(dst []byte, first, tail uint64, records []Record, bytes int) {
+func encodeBatch(dst []byte, first, tail uint64, entries []Entry, bytes int) {
 	clear(dst[len(dst)-pageSize:])
 	at := 0
 	put := func(b []byte) {
@@ -77,8 +77,8 @@ func encodeBatch(dst []byte, first, tail uint64, records []Record, bytes int) {
 		}
 	}
 	head := make([]byte, 0, 256)
-	for i := range records {
-		r := &records[i]
+	for i := range entries {
+		r := &entries[i].Record
 		head = le.AppendUint64(head[:0], uint64(r.Offset))
 		head = le.AppendUint32(head, uint32(r.dataBytes()))
 		head = le.AppendUint16(le.AppendUint16(head, uint16(len(r.Guard))), uint16(len(r.File)))

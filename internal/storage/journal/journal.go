@@ -83,14 +83,11 @@ type Journal struct {
 	state   state
 	demand  int64 // writes since the last attempt
 	guards  uint64
-	open    *batch   // collects entries while the previous one is written
-	spare   []*batch // at most one for each concurrent Append
 	writing bool
-	// Sector numbers: reusable <= tail <= head <= next.
+	// Sector numbers: reusable <= tail <= head.
 	reusable uint64 // the tail according to the newest durable batch
 	tail     uint64 // the files of all records before it are flushed
 	head     uint64 // end of the durable batches
-	next     uint64 // where the open batch will start
 	woken    bool
 	pending  map[string]source // by guard: who has records after the tail
 	orphans  map[string]bool   // the guards in pending whose owners have closed their files
@@ -103,18 +100,9 @@ type source struct {
 	end   uint64 // of its newest batch
 }
 
-type batch struct {
-	records []Record
-	flushes []func() error
-	bytes   int
-	users   int // calls of commit that have yet to read its outcome
-	done    bool
-	durable bool
-}
-
 // New returns a journal whose file the first Maintain creates. An earlier one must have been replayed and removed.
 func New(cfg Config) *Journal {
-	j := &Journal{cfg: cfg, sectors: uint64(cfg.Bytes/pageSize) * pageSectors, open: new(batch), pending: map[string]source{}}
+	j := &Journal{cfg: cfg, sectors: uint64(cfg.Bytes/pageSize) * pageSectors, pending: map[string]source{}}
 	j.orphans = map[string]bool{}
 	j.state = creating
 	j.written.L = &j.mu
@@ -156,8 +144,8 @@ func (j *Journal) Ready(files int) bool {
 	return false
 }
 
-// Append makes entries durable, together with those of concurrent callers. If it reports false, the caller must flush the files itself.
-// It keeps none of the data.
+// Append makes entries durable. If it reports false, the caller must flush the files itself. It keeps none of the data. Concurrent calls
+// do not share a flush, so a node gathers its entries in one caller.
 func (j *Journal) Append(entries []Entry) bool {
 	bytes := 0
 	for i := range entries {
@@ -165,49 +153,37 @@ func (j *Journal) Append(entries []Entry) bool {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.state != active {
+	if !j.awaitTurn() {
 		return false
 	}
-	b := j.open
 	// One page always stays free for the batch that records a checkpoint.
-	if n := batchSectors(b.bytes + bytes); n > j.sectors/4 || j.next+n+pageSectors > j.reusable+j.sectors {
+	if n := batchSectors(bytes); n > j.sectors/4 || j.head+n+pageSectors > j.reusable+j.sectors {
 		j.stats.Overflows++
 		return false
 	}
-	for _, e := range entries {
-		b.records, b.flushes = append(b.records, e.Record), append(b.flushes, e.Flush)
-	}
-	b.bytes += bytes
-	return j.commit()
+	return j.commit(entries, bytes)
 }
 
-// commit waits until the open batch is done, and writes it unless another goroutine does. It requires j.mu, which it releases meanwhile.
-func (j *Journal) commit() bool {
-	b := j.open
-	b.users++
-	defer j.leave(b)
-	for j.writing && !b.done {
+// awaitTurn waits for the batch that is being written, and reports whether the journal takes another. It requires j.mu.
+func (j *Journal) awaitTurn() bool {
+	for j.writing {
 		j.written.Wait()
 	}
-	if b.done {
-		return b.durable
-	}
+	return j.state == active
+}
+
+// commit writes a batch, after awaitTurn. It requires j.mu, which it releases meanwhile.
+func (j *Journal) commit(entries []Entry, bytes int) bool {
 	defer j.written.Broadcast()
-	j.open = j.newBatch()
-	if j.state != active {
-		b.done = true
-		return false
-	}
-	first, tail := j.next, j.tail
-	j.next += batchSectors(b.bytes)
+	first, tail := j.head, j.tail
 	j.writing = true
 	j.mu.Unlock()
-	err := j.write(b, first, tail)
+	err := j.write(entries, bytes, first, tail)
 	if err != nil {
 		j.cfg.Logger.Error("journal write failed; flushing each partition separately", "error", err)
 	}
 	j.mu.Lock()
-	j.writing, b.done, b.durable = false, true, err == nil
+	j.writing = false
 	if err != nil {
 		j.stats.Failed = true
 		if j.state == active {
@@ -216,12 +192,13 @@ func (j *Journal) commit() bool {
 		}
 		return false
 	}
-	j.head, j.reusable = j.next, tail
-	for i, r := range b.records {
-		j.pending[r.Guard] = source{b.flushes[i], j.head}
+	j.head += batchSectors(bytes)
+	j.reusable = tail
+	for i := range entries {
+		j.pending[entries[i].Guard] = source{entries[i].Flush, j.head}
 	}
 	j.stats.Commits++
-	j.stats.Records += uint64(len(b.records))
+	j.stats.Records += uint64(len(entries))
 	j.stats.Bytes += (j.head - first) * sectorSize
 	if j.checkpointDue() {
 		j.wake()
@@ -229,36 +206,13 @@ func (j *Journal) commit() bool {
 	return true
 }
 
-// newBatch requires j.mu.
-func (j *Journal) newBatch() *batch {
-	last := len(j.spare) - 1
-	if last < 0 {
-		return new(batch)
-	}
-	b := j.spare[last]
-	j.spare = j.spare[:last]
-	return b
-}
-
-// leave ends a use of a batch that is done. It requires j.mu.
-func (j *Journal) leave(b *batch) {
-	b.users--
-	if b.users > 0 {
-		return
-	}
-	clear(b.records)
-	clear(b.flushes)
-	*b = batch{records: b.records[:0], flushes: b.flushes[:0]}
-	j.spare = append(j.spare, b)
-}
-
-func (j *Journal) write(b *batch, first, tail uint64) error {
-	size := int(batchSectors(b.bytes)) * sectorSize
+func (j *Journal) write(entries []Entry, bytes int, first, tail uint64) error {
+	size := int(batchSectors(bytes)) * sectorSize
 	if cap(j.buf) < size {
 		j.buf = make([]byte, size+size/4)
 	}
 	buf := j.buf[:size]
-	encodeBatch(buf, first, tail, b.records, b.bytes)
+	encodeBatch(buf, first, tail, entries, bytes)
 	untilEnd := min(size, int(j.sectors-first%j.sectors)*sectorSize)
 	if _, err := j.file.WriteAt(buf[:untilEnd], sectorOffset(first, j.sectors)); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -67,7 +68,7 @@ func wrapped(t testing.TB) *vfs.Mem {
 		if n == 7 || n == 15 {
 			j.tail = j.head // as a checkpoint does
 			j.mu.Lock()
-			j.commit()
+			j.commit(nil, 0)
 			j.mu.Unlock()
 		}
 	}
@@ -205,12 +206,14 @@ func TestFullJournalDeclines(t *testing.T) {
 	}
 }
 
-// TestConcurrentAppendsShareAFlush: all who arrive during one flush are in the next batch.
-func TestConcurrentAppendsShareAFlush(t *testing.T) {
+// A batch is written only after the previous one is durable.
+func TestConcurrentAppendsTakeTurns(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var slow chan struct{}
+		var flushes atomic.Int64
 		j := newActive(t, vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
 			if slow != nil && op.Kind == vfs.OpSync {
+				flushes.Add(1)
 				<-slow
 			}
 			return nil
@@ -225,10 +228,14 @@ func TestConcurrentAppendsShareAFlush(t *testing.T) {
 			})
 		}
 		synctest.Wait()
+		if flushes.Load() != 1 {
+			t.Errorf("%d batches are being flushed at once", flushes.Load())
+		}
 		close(slow)
 		wg.Wait()
-		if s := j.Stats(); s.Commits != 2 || s.Records != 5 {
-			t.Errorf("%d records in %d batches, want 5 in 2", s.Records, s.Commits)
+		found, err := Read(j.cfg.FS, testDir)
+		if err != nil || found.Corrupt != nil || len(found.Records) != 5 {
+			t.Errorf("found %+v: %v", found, err)
 		}
 	})
 }

@@ -130,7 +130,9 @@ func (j *Journal) checkpoint() error {
 	defer j.mu.Unlock()
 	j.tail = upTo
 	j.stats.Checkpoints++
-	j.commit() // records the new tail, with an empty batch if need be
+	if j.awaitTurn() && j.reusable < upTo {
+		j.commit(nil, 0) // an empty batch records the new tail
+	}
 	return nil
 }
 
@@ -186,7 +188,7 @@ func (j *Journal) discard() error {
 	j.mu.Lock()
 	j.state = absent
 	j.demand = 0
-	j.reusable, j.tail, j.head, j.next = 0, 0, 0, 0
+	j.reusable, j.tail, j.head = 0, 0, 0
 	j.mu.Unlock()
 	j.contents = nil
 	_ = j.file.Close() // its content is obsolete

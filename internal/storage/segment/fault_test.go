@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -361,9 +360,9 @@ func TestReadError(t *testing.T) {
 	buf.Release()
 }
 
-// TestFlushTogether: writes of one round that follow each other in a file are done with one call. When it fails at any
-// point, what is done and what is not is known of each, and what is not can be done again.
-func TestFlushTogether(t *testing.T) {
+// TestFlushResumes: the owner appends what it can, and a round does the rest. When the disk is full at any point, what is done and what is
+// not is known of each write, and what is not can be done again.
+func TestFlushResumes(t *testing.T) {
 	for n := range 40 {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(n), 1))
@@ -393,18 +392,18 @@ func TestFlushTogether(t *testing.T) {
 				place(es...)
 				all = append(all, es...)
 			}
-			left, calls := n, 0
+			left := n
 			f.fail = func(op vfs.Op) error {
 				if op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir || !op.Kind.Changes() {
 					return nil
-				}
-				if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, logSuffix) {
-					calls++
 				}
 				if left--; left < 0 {
 					return &vfs.PartialError{N: min(100*n, op.Len), Err: syscall.ENOSPC}
 				}
 				return nil
+			}
+			for _, w := range ws {
+				w.TryAppend()
 			}
 			err := Flush(ws, 1)
 			f.fail = nil
@@ -420,11 +419,8 @@ func TestFlushTogether(t *testing.T) {
 					again = append(again, w)
 				}
 			}
-			switch {
-			case (err != nil) != (len(again) > 0):
+			if (err != nil) != (len(again) > 0) {
 				t.Fatalf("the round: %v, %d writes not done", err, len(again))
-			case err == nil && calls > len(ws)/2:
-				t.Errorf("%d calls for %d writes", calls, len(ws))
 			}
 			if len(again) > 0 {
 				if err := Flush(again, 1); err != nil {

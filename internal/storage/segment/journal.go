@@ -42,7 +42,7 @@ type appendRun struct {
 }
 
 func (r *appendRun) add(w *Write) {
-	if r.direct = r.direct || w.err != nil || len(w.ops) != 1 || w.ops[0].kind != opWrite || w.ops[0].create; r.direct {
+	if r.direct = r.direct || w.err != nil || !w.onlyAppends(); r.direct {
 		return
 	}
 	o := &w.ops[0]

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/storage/journal"
@@ -26,14 +27,15 @@ type roundLog struct {
 // rounds recycles their memory, so that a round of journaled writes allocates nothing.
 var rounds = sync.Pool{New: func() any { return &round{index: map[*Log]int{}} }}
 
-// Flush is one flush round: it does all writes, in order, then flushes every
+// Flush is one flush round: it does the remaining writes, in order, then flushes every
 // file that they touched once, at most parallel files at a time, or the journal
 // in their place (journal.go). Each write's outcome is its Err; the result is
 // the first of them.
 func Flush(ws []*Write, parallel int) (first error) {
 	r := rounds.Get().(*round)
 	defer r.release()
-	r.write(ws)
+	writeRemaining(ws, parallel)
+	r.collect(ws)
 	r.commit(parallel)
 	for _, w := range ws {
 		if i, ok := r.index[w.l]; ok && w.err == nil {
@@ -56,32 +58,46 @@ func (r *round) release() {
 	rounds.Put(r)
 }
 
-func (r *round) write(ws []*Write) {
-	for i := 0; i < len(ws); {
-		w := ws[i]
-		i += writeNext(ws[i:])
-		if _, ok := r.index[w.l]; !ok && w.err == nil {
-			r.index[w.l] = len(r.logs)
-			r.logs = append(r.logs, roundLog{l: w.l})
-		}
+// writeRemaining does the writes that TryAppend has left. Different logs are written concurrently, because a truncation needs flushes.
+func writeRemaining(ws []*Write, parallel int) {
+	if !slices.ContainsFunc(ws, func(w *Write) bool { return !w.done() }) {
+		return
 	}
+	var logs []*Log
+	remaining := map[*Log][]*Write{}
 	for _, w := range ws {
-		if i, ok := r.index[w.l]; ok {
-			r.logs[i].run.add(w)
+		if w.done() {
+			continue
 		}
+		if remaining[w.l] == nil {
+			logs = append(logs, w.l)
+		}
+		remaining[w.l] = append(remaining[w.l], w)
 	}
+	atOnce(len(logs), parallel, func(i int) {
+		for _, w := range remaining[logs[i]] {
+			wait := w.l.beginWait()
+			w.flushed = true
+			_ = w.Do() // it keeps its outcome
+			wait.End()
+		}
+	})
 }
 
-// writeNext does the first of some writes, with those that the same call can do, and returns their number.
-func writeNext(ws []*Write) int {
-	w := ws[0]
-	defer w.l.beginWait().End()
-	if n := together(ws); n > 0 {
-		return n
+// collect finds what has been written to each log.
+func (r *round) collect(ws []*Write) {
+	for _, w := range ws {
+		i, found := r.index[w.l]
+		if !found && w.err != nil {
+			continue
+		}
+		if !found {
+			i = len(r.logs)
+			r.index[w.l] = i
+			r.logs = append(r.logs, roundLog{l: w.l})
+		}
+		r.logs[i].run.add(w)
 	}
-	w.flushed = true
-	_ = w.Do() // it keeps its outcome
-	return 1
 }
 
 // commit makes the writes durable.

@@ -171,36 +171,49 @@ func (w *Write) do() error {
 		}
 		w.next++
 	}
-	l.did(w.last, 1)
+	l.did(w.last)
 	return nil
 }
 
-// turn reports whether ws are the next writes to be done.
-func (l *Log) turn(ws ...*Write) error {
+// TryAppend does the write now if it is the log's next one and only extends a file. A later Flush then only has to make it durable, and
+// does everything else: what needs flushes of its own, what waits behind that, and what has failed here. Owner.
+func (w *Write) TryAppend() {
+	w.l.mu.RLock()
+	next := len(w.l.outstanding) > 0 && w.l.outstanding[0] == w
+	w.l.mu.RUnlock()
+	if next && w.onlyAppends() {
+		_ = w.Do() // Flush tries again
+	}
+}
+
+func (w *Write) onlyAppends() bool {
+	return len(w.ops) == 1 && w.ops[0].kind == opWrite && !w.ops[0].create
+}
+
+func (w *Write) done() bool { return w.next == len(w.ops) }
+
+// turn reports whether w is the next write to be done.
+func (l *Log) turn(w *Write) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	if err := l.usable(); err != nil {
+	switch err := l.usable(); {
+	case err != nil:
 		return err
+	case len(l.outstanding) == 0:
+		return ErrOrder
+	case l.outstanding[0] == w:
+		return nil
+	case l.outstanding[0].err != nil:
+		return fmt.Errorf("an earlier write is incomplete: %w", l.outstanding[0].err)
 	}
-	for i, w := range ws {
-		if len(l.outstanding) <= i {
-			return ErrOrder
-		}
-		if l.outstanding[i] != w {
-			if failed := l.outstanding[0].err; failed != nil {
-				return fmt.Errorf("an earlier write is incomplete: %w", failed)
-			}
-			return ErrOrder
-		}
-	}
-	return nil
+	return ErrOrder
 }
 
-// did notes that the first n outstanding writes are done, which end with index last.
-func (l *Log) did(last uint64, n int) {
+// did notes that the first outstanding write is done, which ends with index last.
+func (l *Log) did(last uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.outstanding = slices.Delete(l.outstanding, 0, n)
+	l.outstanding = slices.Delete(l.outstanding, 0, 1)
 	// A later write may have cut into these and be not yet written.
 	l.written = last
 	for _, o := range l.outstanding {
@@ -214,44 +227,6 @@ func (l *Log) did(last uint64, n int) {
 			l.segs[i].entries = nil
 		}
 	}
-}
-
-// togetherBytes is about how much one call writes for several writes.
-const togetherBytes = 4 << 20
-
-// together does several writes with one call: those at the beginning of ws that follow each other in one file. It gives
-// their number, or 0 when there are not two, or when it failed: they are as before then, to be done one by one.
-func together(ws []*Write) int {
-	first := ws[0]
-	n, bytes := 0, int64(0)
-	for _, w := range ws {
-		if w.l != first.l || len(w.ops) != 1 || w.next > 0 || bytes > togetherBytes {
-			break
-		}
-		o, from := &w.ops[0], &first.ops[0]
-		if o.kind != opWrite || o.create || o.s != from.s || o.off != from.off+bytes {
-			break
-		}
-		n++
-		bytes += w.bytes
-	}
-	if n < 2 || first.l.turn(ws[:n]...) != nil {
-		return 0
-	}
-	var vecs [][]byte
-	var idx []indexRec
-	for _, w := range ws[:n] {
-		vecs = append(vecs, w.vecs...)
-		idx = append(idx, w.idx...)
-	}
-	if first.l.write(&first.ops[0], vecs, idx) != nil {
-		return 0
-	}
-	for _, w := range ws[:n] {
-		w.next, w.nextIdx, w.err = 1, len(w.idx), nil
-	}
-	first.l.did(ws[n-1].last, n)
-	return n
 }
 
 // write does one run of bytes, which begins where o says; idx are the index entries that go with it.
