@@ -38,7 +38,7 @@ func countCommandAllocations(t *testing.T) {
 	}
 
 	producer := get(&wire.InitTransactor{ID: "x"}).(*wire.TransactorReply).Producer
-	check("transaction", 213, func() {
+	check("transaction", 210, func() {
 		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
 		sends := []wire.TransactionSend{{Stream: ref.Stream, Topic: ref.Topic, Partitioning: wire.PartitionID(0), Batch: batch}}
 		result := get(&wire.CommitTransaction{ID: "x", Producer: producer, Sends: sends}).(*wire.TransactionResult)
@@ -48,7 +48,7 @@ func countCommandAllocations(t *testing.T) {
 	})
 
 	acks := make([]wire.Acknowledgement, 0, runs+1)
-	check("receive", 56, func() { // 39 for the request, and 17 for the log write that skips a transaction's marker
+	check("receive", 57, func() { // 39 for the request, 17 for the log write that skips a marker, and a share of the journal's checkpoints
 		got := get(&wire.ReceiveMessages{QueueRef: ref, Count: 1, WaitMillis: 10_000}).(*Receive)
 		if len(got.Partitions) != 1 {
 			t.Fatalf("%+v", got.Deliveries)
