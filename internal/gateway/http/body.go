@@ -1,10 +1,10 @@
 package http
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,8 +21,13 @@ import (
 // maxWarnings bounds the Warning headers of one response.
 const maxWarnings = 8
 
-// decode reads a JSON body, and warns of the fields that into does not have.
+var knownFieldsOnly = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true))
+
+// decode reads a JSON body, and warns of the fields that into does not have. Only a body with a fault needs more than one pass.
 func (c *call) decode(b []byte, into any) {
+	if jsonv2.Unmarshal(b, into, knownFieldsOnly) == nil {
+		return
+	}
 	err := jsonfield.Unmarshal(b, into)
 	if err == nil {
 		c.warnOfUnknown(b, reflect.TypeOf(into), "")
@@ -46,13 +51,6 @@ func (c *call) refuseUnknown(parameters ...string) {
 			c.badRequest("the query parameter %s is given more than once", name)
 		}
 	}
-}
-
-// decodeExactly reports whether b is one JSON value without an unknown field. It is cheaper than decode for large bodies.
-func decodeExactly(b []byte, into any) bool {
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	return d.Decode(into) == nil && len(bytes.Trim(b[d.InputOffset():], " \t\r\n")) == 0
 }
 
 // warn adds a Warning header (RFC 7234) unless the response has it already.

@@ -20,16 +20,8 @@ const writeWait = 10 * time.Second
 
 // produceBody reads the messages.
 func (c *call) produceBody() (b schema.Produce) {
-	raw := c.read()
-	if c.err != nil {
-		return b
-	}
-	if decodeExactly(raw, &b) && b.Partitioning != nil && b.Messages != nil {
-		return b
-	}
-	b = schema.Produce{}
-	c.decode(raw, &b)
-	if b.Partitioning == nil || b.Messages == nil {
+	c.body(&b)
+	if c.err == nil && (b.Partitioning == nil || b.Messages == nil) {
 		c.refuse(&unreadable{http.StatusUnprocessableEntity, "the fields `partitioning` and `messages` are required"})
 	}
 	return b

@@ -32,10 +32,7 @@ func resolveTransaction(c *call) error {
 func commitTransaction(c *call) error {
 	var b schema.CommitTransaction
 	c.refuseUnknown()
-	if raw := c.read(); c.err == nil && !decodeExactly(raw, &b) {
-		b = schema.CommitTransaction{}
-		c.decode(raw, &b)
-	}
+	c.body(&b)
 	q := &wire.CommitTransaction{ID: c.transactionalID(b.Transactor), Producer: c.transactionProducer(b.Transactor)}
 	if max(len(b.Sends), len(b.Offsets)) > wire.MaxTransactionParts {
 		c.invalidTransaction("a transaction may have at most %d sends and as many offsets", wire.MaxTransactionParts)
