@@ -38,10 +38,18 @@ func backUpRegularly(a *actor) {
 	defer closeAll()
 	vault, verify, limit := newVault(), func() {}, backupLimit
 	for count := 0; sleep(a.ctx, upTo(a.rng, 5*time.Second)); {
-		c, rate, began := anyClient(), pick[uint64](a.rng, 0, 0, 100<<10), a.now()
+		c, rate := anyClient(), pick[uint64](a.rng, 0, 0, 100<<10)
 		if limit > backupLimit {
 			rate = 0
 		}
+		connecting, cancel := context.WithTimeout(a.ctx, backupLimit)
+		err := c.Connect(connecting)
+		cancel()
+		if err != nil { // more time would not help with a node that is down
+			a.debug(a.name, "%v", err)
+			continue
+		}
+		began := a.now()
 		verifyThis, err := a.createBackup(a.ctx, c, vault, rate, limit)
 		if err != nil {
 			if a.now()-began >= limit {
