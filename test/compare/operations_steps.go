@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -89,13 +88,21 @@ func (w webClient) post(ctx context.Context, path, body string) ([]byte, error) 
 // connectCommitter commits for a group of its own, without being a member.
 func connectCommitter(ctx context.Context, t *operationTurn, worker int) (step, error) {
 	client, err := t.newClient(ctx)
-	admin, group := kadm.NewClient(client), fmt.Sprint(t.topic, "-", worker)
-	offset := int64(0)
+	if err != nil {
+		return nil, err
+	}
+	topics, err := t.admin.ListTopics(ctx, t.topic)
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Group = fmt.Sprint(t.topic, "-", worker)
+	commits := []kmsg.OffsetCommitRequestTopicPartition{{Partition: int32(worker), LeaderEpoch: -1}}
+	request.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: t.topic, TopicID: topics[t.topic].ID, Partitions: commits}}
 	return func(ctx context.Context) (int, error) {
-		offset++
-		var offsets kadm.Offsets
-		offsets.AddOffset(t.topic, int32(worker), offset, -1)
-		return 1, admin.CommitAllOffsets(ctx, group, offsets)
+		commits[0].Offset++
+		response, err := request.RequestWith(ctx, client)
+		if err != nil {
+			return 0, err
+		}
+		return 1, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
 	}, err
 }
 
