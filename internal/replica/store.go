@@ -128,8 +128,7 @@ func (g *Group) pump() {
 		if j.flush || j.write != nil && g.flushesWrites() { // it may have been queued before caching ended
 			g.started++
 			s.unwritten.writer += j.write.Bytes()
-			// The writer marks a configuration before it is written, and can wait for a full disk without holding up the shard.
-			if !j.reconfigures && !g.full.Load() {
+			if g.appendsOnShard(j) {
 				j.write.TryAppend()
 			}
 			s.writer.jobs.put(j)
@@ -150,6 +149,12 @@ func (g *Group) pump() {
 		}
 		g.complete(j)
 	}
+}
+
+// appendsOnShard reports whether a job's write may precede its round. Otherwise the writer does it: it marks a configuration first, and
+// retries on a full disk. The metadata's shard never waits for the disk, because the node responds to its peers through it.
+func (g *Group) appendsOnShard(j *job) bool {
+	return !j.reconfigures && !g.full.Load() && g.cfg.ID != MetadataGroup
 }
 
 // complete ends the first job of the group.
