@@ -184,6 +184,7 @@ func TestElasticCopyOutlastsRetention(t *testing.T) {
 	perform(t, func(s *stage) {
 		_, destination := s.ends()
 		l := s.c.ledger(s.group())
+		s.c.producers[0].pause = 30 * time.Millisecond
 		s.until("retention", func() bool { return l.now().trimmed > 0 })
 		s.rate = 72 << 10
 		began, trimmed := s.w.now, l.now().trimmed

@@ -14,7 +14,8 @@ func TestGrowthWaitsForNewVoter(t *testing.T) {
 		leader := s.leader(s.g)
 		s.assign(s.g, nodes(1, 2))
 		epoch := s.index
-		s.writeUntil("the copy", func() bool { return s.on(2) != nil && s.on(2).count > 0 && s.on(2).count+20 > s.g.acked })
+		s.until("the new replica", func() bool { return s.on(2) != nil }) // or it may miss the offer of a snapshot
+		s.writeUntil("the copy", func() bool { return s.on(2).count > 0 && s.on(2).count+20 > s.g.acked })
 		s.fillDisk(2)
 		s.writeUntil("the promotion", func() bool { return leader.group.Mover().Members().Reached(epoch) })
 		s.pass(2 * time.Second)

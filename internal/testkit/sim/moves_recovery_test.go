@@ -90,7 +90,7 @@ func TestMoveCancelledUnblocksRecoveryElection(t *testing.T) {
 		s.node(4).pause(false)
 		s.node(4).isolate(false)
 		s.keepOld = false
-		s.move(nodes(1, 2, 4))
+		s.move(nodes(1, 2, 4)) // without writes, so the leader's log stays the shorter one
 	})
 }
 
