@@ -84,12 +84,12 @@ func TestNextRoundIsWrittenDuringAFlush(t *testing.T) {
 		defer endFlush()
 		g := startPersisted(t, h, 1)[0]
 		held.Store(true)
-		applied := g.applied.Load()
+		flushed := g.last.Load()
 		first := submit(t, g, 2)
 		waitFor(t, "the flush", flushing.Load)
 		second := submit(t, g, 3)
 		waitFor(t, "the second append", func() bool { return appends.Load() == 2 })
-		if g.applied.Load() != applied {
+		if g.applied.Load() > flushed {
 			t.Error("an entry was applied before its flush")
 		}
 		endFlush()
