@@ -122,7 +122,7 @@ func (c *Client) readAt(ctx context.Context, req call, position uint64) (readRep
 		if behind > 0 {
 			c.session.suspect(c.router.coordinator())
 		}
-		if err := sleep(ctx, replayPause); err != nil {
+		if err := sleep(ctx, resendPause); err != nil {
 			return readReply{}, readError(req.code, err, errBehind)
 		}
 	}

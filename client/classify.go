@@ -16,7 +16,7 @@ const (
 	// a growing pause. In a cluster the route is refreshed first.
 	reactRetry
 	// reactUnknown: may have been applied (57 and everything that a client raises
-	// after the frame left); only a replay under the same identity is safe.
+	// after the frame left); only a resend under the same identity is safe.
 	reactUnknown
 	// reactRefresh: the target was not found. Refresh what is known of the topic
 	// and its route and try once more, then give up.

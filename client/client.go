@@ -37,7 +37,7 @@ type Client struct {
 	stopped bool
 	wg      sync.WaitGroup // lanes and refreshes
 
-	replays replays
+	resends resends
 
 	mu        sync.Mutex
 	started   bool

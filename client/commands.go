@@ -283,9 +283,9 @@ func (c *Client) EnsureTopic(ctx context.Context, stream, name string, t TopicCo
 		}
 		if lost, ok := errors.AsType[*OutcomeUnknownError](err); ok {
 			created.raise(lost.Cause)
-			err = sleep(ctx, replayPause)
+			err = sleep(ctx, resendPause)
 		} else if errors.Is(err, ErrAlreadyExists) || errors.Is(err, wire.ErrRequestAlreadyApplied) {
-			err = sleep(ctx, replayPause) // another client may have created it concurrently, which this node may not know yet
+			err = sleep(ctx, resendPause) // another client may have created it concurrently, which this node may not know yet
 		} else if err == nil && t.persisted() && d.Durability() != wire.DurabilityPersisted {
 			return nil, fmt.Errorf("ensure topic %s of stream %s: %w", name, stream, ErrNotPersisted)
 		} else if err == nil || created.cause == nil {

@@ -13,7 +13,7 @@ import (
 func TestConnectionStringForms(t *testing.T) {
 	for text, want := range map[string]string{
 		"iggy://a@example.com:p@ss:1@host:8090":           "a@example.com p@ss:1 host:8090",
-		"iggy://u:p@@host:1":                              "u p@ host:1",
+		"iggy://u:pCanReplayhost:1":                       "u p@ host:1",
 		"iggy://u:p%40?x=1@host:1":                        "u p%40?x=1 host:1",
 		"iggy://u:p@host:1?tls=true&tls_ca_file=me@other": "u p host:1",
 		"whippet://u:p@host":                              "u p host:8090",

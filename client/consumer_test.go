@@ -981,7 +981,7 @@ func TestLastCommitOfTheOwnerBefore(t *testing.T) {
 	}
 }
 
-// TestCommitNamesItsGeneration: a commit says in which generation its message came, whatever the member has heard since; a released server
+// TestCommitNamesItsGeneration: a commit says in which generation its message came, whatever the member has heard since; Iggy's server
 // is not told.
 func TestCommitNamesItsGeneration(t *testing.T) {
 	t.Parallel()

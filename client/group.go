@@ -177,7 +177,7 @@ func (m *membership) reach(ctx context.Context, position uint64) error {
 		}
 		if looks > 1 { // the node that answers is behind
 			m.k.c.session.suspect(m.k.c.router.coordinator())
-			if err := sleep(ctx, replayPause); err != nil {
+			if err := sleep(ctx, resendPause); err != nil {
 				return err
 			}
 		}

@@ -16,13 +16,13 @@ import (
 // of the 64 request ids that a server remembers per client and partition.
 const maxInFlight = 16
 
-// replayWindow is how long after its first attempt a write of unknown outcome may be retried. A partition remembers a client's requests for
+// resendWindow is how long after its first attempt a write of unknown outcome may be retried. A partition remembers a client's requests for
 // 10 minutes, and would apply a later retry again. The difference covers the retry's time in transit.
-const replayWindow = 8 * time.Minute
+const resendWindow = 8 * time.Minute
 
 var (
 	errTooOld        = errors.New("the write is too old to retry, because the server may no longer recognize a duplicate")
-	errNotReplayable = errors.New("the server would not recognize a retry on a new connection")
+	errNotResendable = errors.New("the server would not recognize a retry on a new connection")
 )
 
 // writeOwner gets the outcome of a write. Both methods are called once, without
@@ -70,9 +70,9 @@ type write struct {
 	since, due time.Time
 
 	inFlight  bool
-	ambiguous bool // may have been applied; only ever replayed under ident and id
+	ambiguous bool // may have been applied; only ever resent under ident and id
 	isTold    bool // the owner has its outcome; the write may live on to keep order
-	replayed  bool
+	resent    bool
 	refused   bool
 	refreshed bool // the one retry after "not found" is used up
 	renewed   bool // the one retry after "unauthenticated" is used up
@@ -96,9 +96,9 @@ func (w *write) complete(*call) { w.lane.answered(w) }
 // awaited reports whether a caller or the lane is waiting for the outcome.
 func (w *write) awaited() bool { return !w.isTold || w.again != nil || w.retrying }
 
-// tooOld reports whether the write's replayWindow has ended. It also asks the wall clock, which continues while the machine is suspended.
+// tooOld reports whether the write's resendWindow has ended. It also asks the wall clock, which continues while the machine is suspended.
 func (w *write) tooOld(now time.Time) bool {
-	return max(now.Sub(w.sentAt), now.Round(0).Sub(w.sentAt.Round(0))) > replayWindow
+	return max(now.Sub(w.sentAt), now.Round(0).Sub(w.sentAt.Round(0))) > resendWindow
 }
 
 // forsaken reports whether the outcome is no longer needed. The write may stay in the lane to preserve the order.
@@ -107,7 +107,7 @@ func (w *write) forsaken() bool { return !w.awaited() && w.decider == nil }
 // path names how a send got through, for metrics.
 func (w *write) path() string {
 	switch {
-	case w.replayed:
+	case w.resent:
 		return "recovered"
 	case w.refused:
 		return "rerouted"
@@ -145,7 +145,7 @@ type step struct {
 //	                  │ typed error                → gone, lane drains
 //	                  │ link lost before it left   → queued again, lane drains
 //	                  └ link lost, 57, deadline    → ambiguous, lane drains
-//	                                                   │ replay ok → gone
+//	                                                   │ resend ok → gone
 //	                                                   └ deadline  → undecided
 //
 // Draining: after anything but a success nothing is sent until every write in
@@ -170,7 +170,7 @@ type laneCore struct {
 	pauseUntil time.Time
 	barred     []*link // where writes are refused until 103 is asked, the newest last
 	on         *link   // what was written to last
-	yields     bool    // another lane of the partition is retrying a write; see replays
+	yields     bool    // another lane of the partition is retrying a write; see resends
 	// compressing is read without the lane's lock. If it is removed meanwhile, its memory is released only afterwards.
 	compressing *write
 
@@ -228,8 +228,8 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 		switch {
 		case w == nil || k.yields || k.inFlight >= k.limit(l) || k.mustAwaitReplies(w, now):
 			return step{kind: stepWait, until: k.attend(now, fx)}
-		case w.ambiguous && !k.replayable(w, l):
-			k.settleUnknown(w, errNotReplayable, fx)
+		case w.ambiguous && !k.resendable(w, l):
+			k.settleUnknown(w, errNotResendable, fx)
 			continue
 		case w.ambiguous && w.op.Partition() && w.tooOld(now):
 			k.settleUnknown(w, errTooOld, fx)
@@ -325,17 +325,17 @@ func (k *laneCore) limit(l *link) int {
 	return max(n, 1)
 }
 
-// replayable reports whether a write of unknown outcome may be written to l. A partition remembers the numbers of an identity across
+// resendable reports whether a write of unknown outcome may be written to l. A partition remembers the numbers of an identity across
 // connections, which an Apache Iggy server cannot prove. The metadata forgets them when a closed connection is logged out. No change
 // passes one of unknown outcome, so a new session that has any numbers has inherited all.
-func (k *laneCore) replayable(w *write, l *link) bool {
+func (k *laneCore) resendable(w *write, l *link) bool {
 	// A standalone node gets another id when it becomes a cluster. The check of the topic then tells whether it has the same data.
 	sameCluster := l.caps.cluster == w.cluster || k.verify && w.cluster == command.ClusterID(command.StandaloneCluster)
 	carried := l.ident == w.ident && l.caps.whippet && sameCluster
 	if w.op.Partition() || w.effect.Repeatable() {
 		return w.on == l || carried
 	}
-	return w.effect == command.Deduplicated && (w.on == l || carried && l.caps.replay)
+	return w.effect == command.Deduplicated && (w.on == l || carried && l.caps.resend)
 }
 
 // firstUnsent is what is to be sent next, or nil.
@@ -365,7 +365,7 @@ func (w *write) expires() bool { return w.awaited() || w.forsaken() && !w.inFlig
 // sending records that w is about to be written to l.
 func (k *laneCore) sending(w *write, l *link, now time.Time) {
 	if w.ambiguous {
-		w.replayed = true
+		w.resent = true
 	} else {
 		w.id = 0
 	}
@@ -507,7 +507,7 @@ func (k *laneCore) replied(w *write, now time.Time, fx *effects) {
 		}
 	case reactUnknown:
 		k.becomeAmbiguous(w)
-		k.later(now.Add(replayPause))
+		k.later(now.Add(resendPause))
 	case reactApplied:
 		k.refusals = 0
 		fx.admitted = w.on
@@ -539,7 +539,7 @@ func (k *laneCore) succeed(w *write, payload []byte, applied bool, fx *effects) 
 	var o outcome
 	if w.op == wire.OpSendMessages {
 		o.confirmation = confirmationOf(payload)
-		applied = applied || w.replayed && len(payload) == 0
+		applied = applied || w.resent && len(payload) == 0
 	} else {
 		o.payload = payload
 	}
@@ -548,7 +548,7 @@ func (k *laneCore) succeed(w *write, payload []byte, applied bool, fx *effects) 
 }
 
 // reject ends a write that was refused with a typed error. For a write of
-// unknown outcome the refusal of its replay says nothing about the original,
+// unknown outcome the refusal of its resend says nothing about the original,
 // unless it is the stored verdict of a metadata operation, which travels in the
 // result section. An undecided one stays, so that its producer learns of it.
 func (k *laneCore) reject(w *write, err error, fx *effects) {

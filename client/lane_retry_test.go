@@ -28,14 +28,14 @@ func outage(t *testing.T, s *fakeCluster, p *Producer, length time.Duration) {
 	s.restart(0)
 }
 
-func TestProducerResumesWithinTheReplayWindow(t *testing.T) {
+func TestProducerResumesWithinTheResendWindow(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		bubble(t, nodes, 1, func(t *testing.T, s *fakeCluster) {
 			c, w := s.connect(nodes - 1)
 			defer s.close(c, w)
 			p := c.Producer(stream, topic)
-			outage(t, s, p, replayWindow-10*time.Second)
+			outage(t, s, p, resendWindow-10*time.Second)
 			time.Sleep(time.Minute) // the retry does not wait for another send
 			sends(t, p, "next", nil)
 			resolves(t, p, nil)
@@ -50,7 +50,7 @@ func TestBlockedPartitionNamesTheRemedy(t *testing.T) {
 		var log bytes.Buffer
 		c, w := s.connect(0, logTo(&log))
 		p := c.Producer(stream, topic, WithMaxBufferedBytes(1))
-		outage(t, s, p, replayWindow+time.Minute)
+		outage(t, s, p, resendWindow+time.Minute)
 		blocked := func(what string, err, own error) {
 			if !errors.Is(err, ErrBlocked) || !errors.Is(err, own) || !strings.Contains(err.Error(), "Abandon") {
 				t.Errorf("%s: %v", what, err)
@@ -160,7 +160,7 @@ func TestAnyProducerOfTheTopicUnblocksIt(t *testing.T) {
 		c, w := s.connect(0)
 		defer s.close(c, w)
 		owner := c.Producer(stream, topic)
-		outage(t, s, owner, replayWindow+time.Minute)
+		outage(t, s, owner, resendWindow+time.Minute)
 		c.Producer(stream, "another").Unblock()
 		c.Producer(stream, topic).Abandon()
 		sends(t, c.Producer(stream, topic), "blocked", ErrBlocked)

@@ -111,7 +111,7 @@ type lane struct {
 	window  atomic.Int32 // a copy of core.window, for room()
 	inDoubt atomic.Int64 // since when, in ns; 0 = not
 
-	replaying *identity // see publishReplay; guarded by mu
+	resending *identity // see publishResend; guarded by mu
 
 	wake chan struct{}
 }
@@ -239,7 +239,7 @@ func (ln *lane) answered(w *write) {
 	late, address := !w.awaited() && w.call.err == nil, w.on.address
 	ln.core.answered(w, time.Now(), &fx)
 	if fx.delta > 0 { // before the next link is published, on which other lanes could be faster than this one's goroutine
-		ln.publishReplay()
+		ln.publishResend()
 	}
 	ln.mu.Unlock()
 	if late {
@@ -356,8 +356,8 @@ func (ln *lane) run() {
 		if fault != nil {
 			ln.core.abort(fault, &fx)
 		}
-		ln.publishReplay() // first, or a lane that begins a retry would wait for itself
-		othersDone := ln.otherReplays(l)
+		ln.publishResend() // first, or a lane that begins a retry would wait for itself
+		othersDone := ln.otherResends(l)
 		ln.core.yields = othersDone != nil
 		next := ln.core.next(now, l, &fx)
 		switch next.kind {
@@ -374,7 +374,7 @@ func (ln *lane) run() {
 			}
 		}
 		want = ln.core.want()
-		ln.publishReplay()
+		ln.publishResend()
 		ln.mu.Unlock()
 		ln.apply(&fx)
 
@@ -477,7 +477,7 @@ func (ln *lane) lift(s step, l *link) {
 
 var errBarred = errors.New("send barrier cannot be lifted")
 
-// check finds out whether the lane's topic is still the one that was written to, as of the login of the link for the replay.
+// check finds out whether the lane's topic is still the one that was written to, as of the login of the link for the resend.
 func (ln *lane) check(s step, l *link) {
 	ctx, cancel := context.WithDeadline(ln.c.ctx, s.until)
 	defer cancel()
@@ -487,7 +487,7 @@ func (ln *lane) check(s step, l *link) {
 	if err == nil {
 		ln.core.checked(same, &fx)
 	} else { // it is repeated until the write's deadline, and fails at once if the session's login was rejected
-		ln.core.later(time.Now().Add(replayPause))
+		ln.core.later(time.Now().Add(resendPause))
 	}
 	ln.mu.Unlock()
 	ln.apply(&fx)

@@ -56,7 +56,7 @@ type capabilities struct {
 	tickets     bool
 	await       bool
 	identify    bool
-	replay      bool
+	resend      bool
 	maxInFlight int
 	remembered  int
 	maxFrame    int
@@ -109,7 +109,7 @@ type call struct {
 	// awaits: the body is that of a poll that waits for messages. One that does not
 	// is sent where the server has no other, or where others wait enough.
 	awaits bool
-	// id is the request id. 0 lets the link take the next one; a replay keeps its
+	// id is the request id. 0 lets the link take the next one; a resend keeps its
 	// own. Register always travels with 0.
 	id uint64
 	// inline: the reply is small and read in place.

@@ -114,7 +114,7 @@ func TestLinkRepliesInAnyOrder(t *testing.T) {
 	})
 }
 
-// TestLinkLockstep: towards a released server one request at a time, and reads
+// TestLinkLockstep: towards Iggy's server one request at a time, and reads
 // carry the next number without consuming it.
 func TestLinkLockstep(t *testing.T) {
 	t.Parallel()

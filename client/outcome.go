@@ -94,7 +94,7 @@ func (c *Client) ensure(ctx context.Context, create func(context.Context) error)
 		if errors.Is(err, ErrAlreadyExists) {
 			return nil
 		}
-		if !errors.Is(err, ErrOutcomeUnknown) || sleep(ctx, replayPause) != nil {
+		if !errors.Is(err, ErrOutcomeUnknown) || sleep(ctx, resendPause) != nil {
 			return err
 		}
 	}

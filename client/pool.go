@@ -512,7 +512,7 @@ func (s *slot) attach(ctx context.Context, l *link) error {
 			return err
 		case classify(code) == reactRetry, classify(code) == reactUnknown:
 			// The node is behind. Those who do not need what it lacks go on.
-			if err := sleep(ctx, replayPause); err != nil {
+			if err := sleep(ctx, resendPause); err != nil {
 				return err
 			}
 			if !l.usable() {
@@ -558,7 +558,7 @@ func awaitPosition(ctx context.Context, l *link, position uint64) error {
 		if err != nil || got.reply.Commit == 0 || got.reply.Commit >= position {
 			return err
 		}
-		if sleep(ctx, backoff(try, time.Millisecond, replayPause)) != nil {
+		if sleep(ctx, backoff(try, time.Millisecond, resendPause)) != nil {
 			return wire.ErrTransientNotAccepted
 		}
 	}

@@ -110,7 +110,7 @@ func TestSendOnlyUser(t *testing.T) {
 			}
 		})
 	}
-	t.Run("released server", func(t *testing.T) {
+	t.Run("Iggy's server", func(t *testing.T) {
 		s := newFake(t, 2)
 		s.set(func() { s.readable, s.whippet = false, false })
 		c := s.connect(t)

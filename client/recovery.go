@@ -160,7 +160,7 @@ func (c *recovery) dial(ctx context.Context, n *node, turn time.Duration) (*link
 	defer cancel()
 	start := time.Now()
 	defer alongside(ctx, func(ctx context.Context) {
-		for sleep(ctx, replayPause) == nil {
+		for sleep(ctx, resendPause) == nil {
 			if here, elsewhere := c.demand(n); here == 0 || elsewhere > 0 && time.Since(start) >= turn {
 				cancel()
 			}

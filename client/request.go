@@ -100,7 +100,7 @@ func (c *Client) readInDoubt(caller context.Context, due time.Time, req call, ne
 			if !d.raise(err) {
 				return readReply{}, d.failure(err)
 			}
-			pause = replayPause
+			pause = resendPause
 		case reactReconnect:
 			if renewed || l.session == 0 {
 				return readReply{}, d.failure(err)

@@ -150,7 +150,7 @@ func (c *Client) readRefused(a *attempts, rt *route, l *link, err error) (pause 
 		if !a.raise(err) {
 			return 0, a.failure(err)
 		}
-		return replayPause, nil
+		return resendPause, nil
 	case reactReconnect:
 		if a.renewed++; a.renewed > 2 {
 			return 0, a.failure(err)

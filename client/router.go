@@ -222,7 +222,7 @@ func (x *routedLinks) target() *route {
 }
 
 func (x *routedLinks) current(w want) (*link, changes, error) {
-	if !x.r.on.Load() || w.carry != nil && w.carry == x.r.c.session.identity() { // a forwarded write is replayed over the session
+	if !x.r.on.Load() || w.carry != nil && w.carry == x.r.c.session.identity() { // a forwarded write is resent over the session
 		l, changed, fault := x.r.c.session.current()
 		return l, changes{changed}, fault
 	}

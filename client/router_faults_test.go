@@ -160,7 +160,7 @@ func TestRouterCut(t *testing.T) {
 }
 
 // TestRouterSwallowed: the reply is lost, the primary moves, and
-// the old one refuses the replay. That says nothing about the original: it is found
+// the old one refuses the resend. That says nothing about the original: it is found
 // on the new primary, under the identity it was written under.
 func TestRouterSwallowed(t *testing.T) {
 	t.Parallel()

@@ -16,7 +16,7 @@ import (
 
 // Pauses.
 const (
-	replayPause    = 50 * time.Millisecond  // between replays of 57
+	resendPause    = 50 * time.Millisecond  // between resends of 57
 	firstRetry     = 25 * time.Millisecond  // after the second refusal in a row
 	maxRetryPause  = 500 * time.Millisecond // between refusals
 	firstReconnect = 50 * time.Millisecond  // between passes, doubling to Reconnect.Interval
@@ -508,7 +508,7 @@ func (s *session) signIn(ctx context.Context, l *link, creds credentials, flags 
 		what = "login with an access token (a connection string without a password is read as a token)"
 	}
 	body := s.loginRequest(creds).Append(nil)
-	payload, err := replayUntil(ctx, l, call{op: wire.OpRegister, stamp: wire.BodyStamp(body), meta: body})
+	payload, err := resendUntil(ctx, l, call{op: wire.OpRegister, stamp: wire.BodyStamp(body), meta: body})
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
@@ -536,7 +536,7 @@ func (s *session) loginRequest(creds credentials) wire.Request {
 // discover queries the capabilities. Any rejection means an Apache Iggy server.
 func (s *session) discover(ctx context.Context, l *link, flags uint64) error {
 	req := wire.Capabilities{Version: wire.ExtensionVersion, Flags: flags | wire.WantCompressed}
-	payload, err := replayUntil(ctx, l, call{op: wire.OpNonReplicated, code: wire.CodeCapabilities, meta: req.Append(nil)})
+	payload, err := resendUntil(ctx, l, call{op: wire.OpNonReplicated, code: wire.CodeCapabilities, meta: req.Append(nil)})
 	var code wire.ErrorCode
 	if errors.As(err, &code) && l.usable() {
 		return nil
@@ -570,7 +570,7 @@ func (s *session) readRoster(ctx context.Context, l *link) error {
 	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
 	defer cancel()
 	req := &wire.GetClusterMetadata{}
-	payload, err := replayUntil(ctx, l, readOf(req))
+	payload, err := resendUntil(ctx, l, readOf(req))
 	if codeOf(err) != 0 && l.usable() {
 		return nil
 	}
@@ -653,15 +653,15 @@ func capabilitiesOf(r *wire.CapabilitiesReply) capabilities {
 		tickets:     r.Flags&wire.CanTicket != 0,
 		await:       r.Flags&wire.CanAwait != 0,
 		identify:    r.Flags&wire.CanIdentify != 0,
-		replay:      r.Flags&wire.CanReplay != 0,
+		resend:      r.Flags&wire.CanReplay != 0,
 		maxInFlight: int(r.MaxInFlight), remembered: int(r.RememberedIDs), maxFrame: int(r.MaxFrame),
 		cluster: r.ClusterID, node: r.NodeName,
 	}
 }
 
-// replayUntil repeats a request on one link while it answers 57 or 58:
+// resendUntil repeats a request on one link while it answers 57 or 58:
 // a login stays on its connection for the whole budget, unless link.refusalLimit is set.
-func replayUntil(ctx context.Context, l *link, req call) ([]byte, error) {
+func resendUntil(ctx context.Context, l *link, req call) ([]byte, error) {
 	req.deadline, _ = ctx.Deadline()
 	req.hard = true
 	for start := time.Now(); ; {
@@ -679,7 +679,7 @@ func replayUntil(ctx context.Context, l *link, req call) ([]byte, error) {
 		if req.op == wire.OpRegister && l.refusalLimit > 0 && time.Since(start) >= l.refusalLimit {
 			return nil, fmt.Errorf("%w; %w", err, errPostponed)
 		}
-		t := time.NewTimer(replayPause)
+		t := time.NewTimer(resendPause)
 		select {
 		case <-t.C:
 		case <-ctx.Done():

@@ -181,7 +181,7 @@ func TestUnknownIsUndecided(t *testing.T) {
 	}{
 		{name: "57 until the deadline", script: slices.Repeat([]verdict{refused(wire.ErrTransientNotCommitted)}, 200),
 			log: []string{"first", "second"}},
-		{name: "the replay is refused", script: []verdict{{kind: cutReply}, refused(wire.ErrUnauthorized)}, log: []string{"first", "second"}},
+		{name: "the resend is refused", script: []verdict{{kind: cutReply}, refused(wire.ErrUnauthorized)}, log: []string{"first", "second"}},
 		{name: "a refusal comes late", script: []verdict{refused(wire.ErrTransientNotAccepted)}, late: true, log: []string{"first", "second"}},
 		{name: "an error comes late", script: []verdict{refused(wire.ErrCannotAppendMessage)}, late: true, log: []string{"first", "second"}},
 		{name: "the connection is lost late", script: []verdict{{kind: hangUp}}, late: true, log: []string{"first", "second"}},
@@ -425,7 +425,7 @@ func TestResolvePartitions(t *testing.T) {
 		resolves(t, p, ErrOutcomeUnknown)
 		wantLog(t, s, 0)
 		wantLog(t, s, 1, "b")
-		time.Sleep(replayWindow)
+		time.Sleep(resendWindow)
 		sends(t, p, "c", ErrBlocked)
 		sends(t, p, "d", nil)
 	})

@@ -87,13 +87,13 @@ func TestReplyClassification(t *testing.T) {
 		{name: "stale session", script: []verdict{{kind: refuse, code: wire.ErrStaleClient}}, want: known, copies: 1, attempts: 2, logins: 2},
 		{name: "session gone twice", script: slices.Repeat([]verdict{{kind: refuse, code: wire.ErrUnauthenticated}}, 2),
 			err: wire.ErrUnauthenticated, attempts: 2},
-		{name: "session gone on a replay", script: []verdict{{kind: cutReply}, {kind: refuse, code: wire.ErrUnauthenticated}}, want: known,
+		{name: "session gone on a resend", script: []verdict{{kind: cutReply}, {kind: refuse, code: wire.ErrUnauthenticated}}, want: known,
 			copies: 1, attempts: 3, same: true, logins: 3},
 		{name: "not found once", script: []verdict{{kind: refuse, code: wire.ErrResourceNotFound}}, want: known, copies: 1, attempts: 2,
 			logins: 1},
 		{name: "not found", script: slices.Repeat([]verdict{{kind: refuse, code: wire.ErrPartitionNotFound}}, 2), err: ErrNotFound, attempts: 2,
 			logins: 1},
-		{name: "not found on a replay", script: []verdict{{kind: cutReply}, {kind: refuse, code: wire.ErrTopicIdNotFound}},
+		{name: "not found on a resend", script: []verdict{{kind: cutReply}, {kind: refuse, code: wire.ErrTopicIdNotFound}},
 			err: ErrOutcomeUnknown, copies: 1, attempts: 2, same: true, logins: 2},
 		{name: "unauthorized", script: []verdict{{kind: refuse, code: wire.ErrUnauthorized}}, err: wire.ErrUnauthorized, attempts: 1, logins: 1},
 		{name: "bad body", script: []verdict{{kind: refuse, code: wire.ErrInvalidCommand}}, err: wire.ErrInvalidCommand, attempts: 1, logins: 1},
@@ -101,7 +101,7 @@ func TestReplyClassification(t *testing.T) {
 			attempts: 1, logins: 1},
 		{name: "disk full", script: []verdict{{kind: refuse, code: wire.ErrCannotAppendMessage}}, err: wire.ErrCannotAppendMessage, attempts: 1,
 			logins: 1},
-		{name: "unauthorized on a replay", script: []verdict{{kind: cutReply}, {kind: refuse, code: wire.ErrUnauthorized}},
+		{name: "unauthorized on a resend", script: []verdict{{kind: cutReply}, {kind: refuse, code: wire.ErrUnauthorized}},
 			err: ErrOutcomeUnknown, copies: 1, attempts: 2, same: true, logins: 2},
 		{name: "evicted", script: []verdict{{kind: evict, reason: wire.EvictNoSession}}, want: known, copies: 1, attempts: 2, same: true,
 			logins: 2},
@@ -133,7 +133,7 @@ func TestReplyClassification(t *testing.T) {
 			}
 			for i := 1; i < len(ids); i++ {
 				if tt.same && ids[i] != ids[0] {
-					t.Fatalf("a replay under another identity: %v", ids)
+					t.Fatalf("a resend under another identity: %v", ids)
 				}
 				if tt.fresh && ids[i].request <= ids[i-1].request {
 					t.Fatalf("numbers do not grow: %v", ids)
@@ -153,7 +153,7 @@ func TestReplyClassification(t *testing.T) {
 }
 
 // TestReleasedServer: against a server without our extension a reconnection is a
-// new client, so a write whose reply was lost cannot be replayed.
+// new client, so a write whose reply was lost cannot be resent.
 func TestReleasedServer(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -167,7 +167,7 @@ func TestReleasedServer(t *testing.T) {
 		{name: "accepted", copies: 1, attempts: 1, logins: 1},
 		{name: "refused", script: slices.Repeat([]verdict{{kind: refuse, code: wire.ErrTransientNotAccepted}}, 3), copies: 1, attempts: 4,
 			logins: 1},
-		{name: "not committed: replayed on the same session", script: []verdict{{kind: execAs, code: wire.ErrTransientNotCommitted}}, copies: 1,
+		{name: "not committed: resent on the same session", script: []verdict{{kind: execAs, code: wire.ErrTransientNotCommitted}}, copies: 1,
 			attempts: 2, logins: 1},
 		{name: "reply lost", script: []verdict{{kind: cutReply}}, err: ErrOutcomeUnknown, copies: 1, attempts: 1, logins: 2},
 		{name: "lost before execution", script: []verdict{{kind: hangUp}}, err: ErrOutcomeUnknown, copies: 0, attempts: 1, logins: 2},
@@ -243,7 +243,7 @@ func TestCutAtEveryByte(t *testing.T) {
 	}
 }
 
-// TestMetadataAtMostOnce: a metadata operation is replayed within its session, and not in a later one without wire.CanReplay.
+// TestMetadataAtMostOnce: a metadata operation is resent within its session, and not in a later one without wire.CanReplay.
 func TestMetadataAtMostOnce(t *testing.T) {
 	t.Parallel()
 	for _, v := range []verdict{

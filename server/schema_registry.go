@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway"
-	registrygateway "github.com/whippetmq/whippet/internal/gateway/registry"
+	registrygateway "github.com/whippetmq/whippet/internal/gateway/registryapi"
 	"github.com/whippetmq/whippet/internal/node/broker"
 )
 

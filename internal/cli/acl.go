@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/ops/spec"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -33,7 +33,7 @@ func accessFailed(err error, action string) error {
 
 func aclSheet(list []wire.ACL) output.Sheet {
 	sheet := output.Sheet{
-		Header: []string{"Resource", "Pattern", "Name", "Principal", "Host", "Operation", "Permission"}, Doc: schema.ACLsOf(list),
+		Header: []string{"Resource", "Pattern", "Name", "Principal", "Host", "Operation", "Permission"}, Doc: apijson.ACLsOf(list),
 	}
 	for _, a := range list {
 		sheet.Rows = append(sheet.Rows, []string{
@@ -201,10 +201,10 @@ func (c *aclRemoveCmd) Run(inv *invocation) error {
 		verb = "Removed"
 	}
 	inv.out.Done(struct {
-		Deleted int          `json:"deleted"`
-		DryRun  bool         `json:"dry_run,omitempty"`
-		ACLs    []schema.ACL `json:"acls"`
-	}{deleted, c.DryRun, schema.ACLsOf(list)}, "%s %s", verb, plural(uint32(deleted), "ACL"))
+		Deleted int           `json:"deleted"`
+		DryRun  bool          `json:"dry_run,omitempty"`
+		ACLs    []apijson.ACL `json:"acls"`
+	}{deleted, c.DryRun, apijson.ACLsOf(list)}, "%s %s", verb, plural(uint32(deleted), "ACL"))
 	return nil
 }
 
@@ -254,7 +254,7 @@ func (c *aclCheckCmd) Run(inv *invocation) error {
 	if err != nil {
 		return accessFailed(err, "check the access")
 	}
-	inv.out.Document(schema.AccessDecisionOf(d))
+	inv.out.Document(apijson.AccessDecisionOf(d))
 	verdict := "Denied"
 	if d.Allowed {
 		verdict = "Allowed"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -42,10 +42,10 @@ func (r adviceRig) check(err error) {
 }
 
 // findings returns the cases of a kind.
-func (r adviceRig) findings(kind string) []schema.Affected {
+func (r adviceRig) findings(kind string) []apijson.Affected {
 	r.t.Helper()
 	_, output := r.try("cluster health --json", "")
-	var health schema.ClusterHealth
+	var health apijson.ClusterHealth
 	r.check(json.NewDecoder(strings.NewReader(output)).Decode(&health))
 	for _, d := range health.Diagnosis {
 		if d.Kind == kind {
@@ -68,7 +68,7 @@ func (r adviceRig) await(what string, done func() bool) {
 }
 
 // awaitFinding returns the only case of a kind, once it has a text.
-func (r adviceRig) awaitFinding(kind, text string) (found schema.Affected) {
+func (r adviceRig) awaitFinding(kind, text string) (found apijson.Affected) {
 	r.t.Helper()
 	r.await(kind+" with "+text, func() bool {
 		cases := r.findings(kind)
@@ -83,7 +83,7 @@ func (r adviceRig) awaitFinding(kind, text string) (found schema.Affected) {
 var printedCommand = regexp.MustCompile("`whippet ([^`]*)`")
 
 // commandsOf returns the commands of a next step, as they are printed.
-func (r adviceRig) commandsOf(found schema.Affected) (lines []string) {
+func (r adviceRig) commandsOf(found apijson.Affected) (lines []string) {
 	r.t.Helper()
 	for _, match := range printedCommand.FindAllStringSubmatch(found.NextStep, -1) {
 		lines = append(lines, match[1])

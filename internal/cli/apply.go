@@ -10,7 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/ops/apply"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 )
 
 // applyCmd makes a cluster match a file. Package apply has the format and the planner.
@@ -79,7 +79,7 @@ type applyView struct {
 type stepView struct {
 	apply.Step
 
-	ACLs []schema.ACL `json:"acls,omitempty"`
+	ACLs []apijson.ACL `json:"acls,omitempty"`
 	// Deletes says, by topic, which records the step would delete.
 	Deletes map[string]string `json:"deletes,omitempty"`
 	// Effects say which records the step would repeat, skip or release.

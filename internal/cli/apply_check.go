@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/ops/apply"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -33,7 +33,7 @@ func (a *applier) checkSteps(steps []apply.Step) ([]stepView, error) {
 		if err := a.checkStep(s); err != nil {
 			return nil, accessFailed(err, s.String())
 		}
-		views[i] = stepView{Step: s, ACLs: schema.ACLsOf(s.ACLs), Deletes: map[string]string{}}
+		views[i] = stepView{Step: s, ACLs: apijson.ACLsOf(s.ACLs), Deletes: map[string]string{}}
 		for _, loss := range a.previewStep(s) {
 			if previewed[loss.topic] && loss.summary() == "" {
 				loss = unknownLoss(loss.topic, errCombinedLoss)

@@ -26,8 +26,8 @@ const (
 	exitUsage = 2
 )
 
-// referenceName is what the reference calls its own tool.
-const referenceName = "iggy"
+// iggyName is what Iggy calls its own tool.
+const iggyName = "iggy"
 
 // Process is what a command line gets from its process.
 type Process struct {
@@ -92,7 +92,7 @@ func Run(ctx context.Context, p Process) int {
 		if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context != nil && pe.Context.Selected() != nil {
 			node = pe.Context.Selected()
 		}
-		if featured(node) && p.Name != referenceName && strings.HasPrefix(err.Error(), "expected one of") {
+		if featured(node) && p.Name != iggyName && strings.HasPrefix(err.Error(), "expected one of") {
 			err = fmt.Errorf("expected one of %s", subcommandList(node))
 		}
 		return usage(p, node, blameShortFlag(node, p.Args, aboutNumbers(err)))
@@ -105,7 +105,7 @@ func Run(ctx context.Context, p Process) int {
 		Process:   p,
 		ctx:       ctx,
 		globals:   &g.Globals,
-		out:       &output.Printer{W: p.Stdout, Quiet: g.Quiet, JSON: g.JSON, Terse: interactive(p.Stdout) && p.Name != referenceName},
+		out:       &output.Printer{W: p.Stdout, Quiet: g.Quiet, JSON: g.JSON, Terse: interactive(p.Stdout) && p.Name != iggyName},
 	}
 	inv.byKafkaName, inv.out.Unannounced, inv.out.KafkaTerms = byKafkaName, byKafkaName, inv.out.Terse
 	defer inv.close()
@@ -116,7 +116,7 @@ func Run(ctx context.Context, p Process) int {
 	switch {
 	case errors.As(context.Cause(ctx), new(*providerlogin.EndedError)):
 		err = context.Cause(ctx)
-	case err == nil && inv.out.Missing() && inv.out.Err() == nil && p.Name != referenceName:
+	case err == nil && inv.out.Missing() && inv.out.Err() == nil && p.Name != iggyName:
 		if hint := whatThereIs(kctx.Selected(), inv.missing(kctx.Selected(), client.ErrNotFound)); hint != "" {
 			_, _ = fmt.Fprintln(p.Stderr, output.Escape(hint))
 		}
@@ -135,11 +135,11 @@ func Run(ctx context.Context, p Process) int {
 
 // expandArguments rewrites the short forms that the grammar cannot express, and reports whether a topic is given by its Kafka name.
 func expandArguments(app *kong.Application, p Process) (args []string, byKafkaName bool, err error) {
-	if args = p.Args; p.Name != referenceName {
+	if args = p.Args; p.Name != iggyName {
 		args = expandGroupAlias(app, args)
 	}
 	args = expandShorts(app, expandPartitionsShort(app, args))
-	if err = waiveArguments(app, args); err == nil && p.Name != referenceName {
+	if err = waiveArguments(app, args); err == nil && p.Name != iggyName {
 		args, byKafkaName = withKafkaName(app, args)
 	}
 	return args, byKafkaName, err
@@ -193,7 +193,7 @@ func failureCode(node *kong.Node) int {
 // usage reports a mistake in the arguments of the command of node, which may be that of all commands.
 func usage(p Process, node *kong.Node, err error) int {
 	stderr, arguments := p.Stderr, node.Positional
-	if shown := shownArguments(node); p.Name != referenceName && len(shown) < len(arguments) && missingTopic.MatchString(err.Error()) {
+	if shown := shownArguments(node); p.Name != iggyName && len(shown) < len(arguments) && missingTopic.MatchString(err.Error()) {
 		// The parser has taken the first argument, if any, for a stream.
 		arguments, err = shown, errors.New(strings.NewReplacer("<stream> ", "", "<stream>", "<topic>").Replace(err.Error()))
 	}
@@ -201,7 +201,7 @@ func usage(p Process, node *kong.Node, err error) int {
 	if hint := instead(node, arguments, err); hint != "" {
 		_, _ = fmt.Fprintf(stderr, "%s\n", output.Escape(hint))
 	}
-	if other := alternativeTo(node); other != "" && p.Name != referenceName {
+	if other := alternativeTo(node); other != "" && p.Name != iggyName {
 		_, _ = fmt.Fprintf(stderr, "See also %q.\n", other)
 	}
 	if len(arguments) > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -33,9 +33,9 @@ func (c *clusterInfoCmd) Run(inv *invocation) error {
 	case err != nil:
 		return failed(needsKafkaNames(err), "describe the cluster")
 	case c.Node != "":
-		return showNode(inv.out, schema.DescribedNodeOf(info, c.Node))
+		return showNode(inv.out, apijson.DescribedNodeOf(info, c.Node))
 	}
-	v := schema.ClusterInfoOf(info)
+	v := apijson.ClusterInfoOf(info)
 	inv.out.Line("Cluster name: %s", v.Name)
 	inv.out.Line("Cluster ID: %s", v.ID)
 	inv.out.Line("Bootstrap servers: %s", cmp.Or(strings.Join(v.BootstrapServers, ","), "none"))
@@ -43,7 +43,7 @@ func (c *clusterInfoCmd) Run(inv *invocation) error {
 	return nil
 }
 
-func brokerSheet(nodes []schema.NodeInfo, doc any) output.Sheet {
+func brokerSheet(nodes []apijson.NodeInfo, doc any) output.Sheet {
 	s := output.Sheet{Header: []string{"Broker ID", "Node", "Kafka address", "Iggy address", "Rack", "State"}, Doc: doc}
 	for _, n := range nodes {
 		addresses := []string{cmp.Or(n.KafkaAddress, "-")}
@@ -61,8 +61,8 @@ func brokerSheet(nodes []schema.NodeInfo, doc any) output.Sheet {
 	return s
 }
 
-func showNode(out *output.Printer, n schema.DescribedNode) error {
-	out.Sheet(brokerSheet([]schema.NodeInfo{n.NodeInfo}, n))
+func showNode(out *output.Printer, n apijson.DescribedNode) error {
+	out.Sheet(brokerSheet([]apijson.NodeInfo{n.NodeInfo}, n))
 	d := n.Details
 	if d == nil {
 		return fmt.Errorf("node %s did not report its details: it is down, or runs an older release", n.Name)
@@ -71,7 +71,7 @@ func showNode(out *output.Printer, n schema.DescribedNode) error {
 		return nil
 	}
 	out.Line("Version %s; data in %s; %s of %s free", d.Version, d.DataDir, units.Size(d.DiskFree), units.Size(d.DiskSize))
-	if slices.ContainsFunc(d.Config, func(s schema.NodeSetting) bool { return s.Key == "kafka.follower_fetch" && s.Value == "true" }) {
+	if slices.ContainsFunc(d.Config, func(s apijson.NodeSetting) bool { return s.Key == "kafka.follower_fetch" && s.Value == "true" }) {
 		if n.Rack == "" {
 			out.Line("Follower fetch: on, but this node has no zone; set node.zone")
 		} else {
@@ -123,7 +123,7 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	v := schema.ClusterHealthOf(info)
+	v := apijson.ClusterHealthOf(info)
 	inv.out.Details("Property", "Value", healthRows(v, inv.out.Terse), v)
 	lines := diagnosisLines(info.Health.Diagnosis)
 	if len(lines) == 0 {
@@ -143,7 +143,7 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	return nil
 }
 
-func healthRows(v schema.ClusterHealth, terminal bool) [][]string {
+func healthRows(v apijson.ClusterHealth, terminal bool) [][]string {
 	controller := "none"
 	if v.Controller != nil {
 		controller = *v.Controller
@@ -186,7 +186,7 @@ func diagnosisLines(all []wire.Diagnosis) (lines []string) {
 }
 
 // findingLines describes the first findings.
-func findingLines(findings []schema.HealthFinding) (lines []string) {
+func findingLines(findings []apijson.HealthFinding) (lines []string) {
 	for _, f := range findings[:min(len(findings), mostPartitionsShown)] {
 		where := f.Node
 		if f.Partition != nil {
@@ -200,7 +200,7 @@ func findingLines(findings []schema.HealthFinding) (lines []string) {
 	return lines
 }
 
-func healthPartitionName(p schema.NamedPartition) string {
+func healthPartitionName(p apijson.NamedPartition) string {
 	return fmt.Sprintf("%s/%d", cmp.Or(p.Topic, "(hidden topic)"), p.Partition)
 }
 
@@ -208,7 +208,7 @@ func healthPartitionName(p schema.NamedPartition) string {
 const mostPartitionsShown = 10
 
 // partitionList is the count of some partitions, followed by the first of them. A terminal counts the coordinators separately.
-func partitionList(count uint32, list []schema.NamedPartition, terminal bool) string {
+func partitionList(count uint32, list []apijson.NamedPartition, terminal bool) string {
 	var coordinators uint32
 	for _, p := range list {
 		if terminal && p.Topic == wire.CoordinatorTopic {

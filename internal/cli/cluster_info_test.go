@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -25,7 +25,7 @@ func TestSharedNextStepFollowsItsLastCase(t *testing.T) {
 }
 
 func TestHealthCountsCoordinatorsSeparately(t *testing.T) {
-	got := partitionList(2, []schema.NamedPartition{{Topic: "t"}, {Topic: wire.CoordinatorTopic}}, true)
+	got := partitionList(2, []apijson.NamedPartition{{Topic: "t"}, {Topic: wire.CoordinatorTopic}}, true)
 	if got != "1, and 1 coordinator\nt/0\n__consumer_offsets/0" {
 		t.Error(got)
 	}

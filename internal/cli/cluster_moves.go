@@ -8,7 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -31,7 +31,7 @@ func (*movesListCmd) Run(inv *invocation) error {
 		return placementFailed(err, "list replica moves")
 	}
 	sheet := output.Sheet{
-		Header: []string{"Partition", "From", "To", "Step", "Left to copy"}, Doc: schema.MovesOf(p.Moves), None: "No replicas are being moved.",
+		Header: []string{"Partition", "From", "To", "Step", "Left to copy"}, Doc: apijson.MovesOf(p.Moves), None: "No replicas are being moved.",
 	}
 	for i := range p.Moves {
 		m := &p.Moves[i]

@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -102,7 +102,7 @@ func scrubProgress(n *wire.NodeScrub) string {
 func scrubSheet(nodes []wire.NodeScrub) output.Sheet {
 	s := output.Sheet{
 		Header: []string{"Node", "State", "Verified", "Last completed", "Repairs since start", "Damaged segments"},
-		Doc:    schema.ScrubStatusOf(nodes),
+		Doc:    apijson.ScrubStatusOf(nodes),
 	}
 	for _, n := range nodes {
 		if n.Error != "" {

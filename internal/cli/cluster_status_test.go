@@ -65,7 +65,7 @@ func TestStatusOutput(t *testing.T) {
 `},
 		"programs": {full(), true, `{"nodes":[{"name":"node-0","role":"leader","reachable":true,"start_counter":3,"condition":"ready"},{"name":"node-1","role":"follower","reachable":true,"start_counter":1,"condition":"2 suspect"},{"name":"node-2","role":"follower","reachable":false,"start_counter":7,"condition":null}],"groups":[{"stream_id":0,"stream":"demo","topic_id":0,"topic":"orders","partition_id":0,"primary":"node-1","preferred":"node-0","messages":1190,"term":4,"commit":120,"followers":[{"node":"node-0","reachable":true,"match":118,"lag":2},{"node":"node-2","reachable":false,"match":20,"lag":100}]},{"stream_id":0,"stream":"demo","topic_id":0,"topic":"orders","partition_id":1,"primary":null,"preferred":"node-2","messages":40,"term":9,"commit":5,"followers":[]},{"stream_id":4,"stream":null,"topic_id":2,"topic":null,"partition_id":7,"primary":"node-0","preferred":"node-0","messages":null,"term":1,"commit":1,"followers":[{"node":"node-1","reachable":true,"match":1,"lag":0}]}]}
 `},
-		"a released server": {rosterStatus(&wire.Roster{Nodes: []wire.Node{
+		"Iggy's server": {rosterStatus(&wire.Roster{Nodes: []wire.Node{
 			{Name: "a", Role: wire.RoleFollower}, {Name: "b", Role: wire.RoleFollower, Status: wire.StatusUnreachable},
 		}}), false, `+------+----------+-----------+----------+--------+-----------+
 | Node | Role     | Reachable | Replicas | Starts | Primaries |
@@ -76,7 +76,7 @@ func TestStatusOutput(t *testing.T) {
 The metadata has no leader: logins and changes to streams and topics are unavailable.
 This server does not report partition status.
 `},
-		"a released server, for programs": {rosterStatus(&wire.Roster{Nodes: []wire.Node{{Name: "a", Role: wire.RoleLeader}}}), true,
+		"Iggy's server, for programs": {rosterStatus(&wire.Roster{Nodes: []wire.Node{{Name: "a", Role: wire.RoleLeader}}}), true,
 			`{"nodes":[{"name":"a","role":"leader","reachable":true,"start_counter":null,"condition":null}],"groups":null}` + "\n"},
 		"nothing there yet": {statusView(&wire.ClusterStatusReply{Nodes: []wire.NodeState{
 			{Name: "a", Role: wire.RoleLeader, Reachable: true, StartCounter: 1},
@@ -105,7 +105,7 @@ func TestTransferErrors(t *testing.T) {
 		target string
 		want   string
 	}{
-		"released server": {wire.ErrInvalidCommand, "n", "could not move it: the server does not support leadership transfer ("},
+		"Iggy's server": {wire.ErrInvalidCommand, "n", "could not move it: the server does not support leadership transfer ("},
 		"did not take": {fmt.Errorf("asked: %w", wire.ErrTransientNotAccepted), "n",
 			"could not move it: n did not take over, it is down or lagging"},
 		"nobody took": {wire.ErrTransientNotAccepted, "", "could not move it: no other node took over, all are down or lagging"},

@@ -30,7 +30,7 @@ func (c *completionCmd) Help() string {
 	return "Load it with, for example: source <(whippet completion bash); whippet completion fish | source."
 }
 
-// shellsFlag is the reference's way to the same scripts: --generate SHELL.
+// shellsFlag is Iggy's way to the same scripts: --generate SHELL.
 type shellsFlag string
 
 // IgnoreDefault keeps the hook from running when the flag was not given.
@@ -147,14 +147,14 @@ func (c *completion) candidates(pending *kong.Flag, last string) (out []string) 
 	commands := slices.DeleteFunc(slices.Clone(c.node.Children), func(n *kong.Node) bool {
 		return n.Hidden || !strings.HasPrefix(n.Name, last)
 	})
-	if c.p.Name != referenceName {
+	if c.p.Name != iggyName {
 		commands = preferFeatured(commands)
 	}
 	for _, command := range commands {
 		add(command.Name, command.Help)
 	}
 	if shown := shownArguments(c.node); len(c.given) == 0 && len(shown) > 0 && len(shown) < len(c.node.Positional) &&
-		c.p.Name != referenceName && commandOf(c.node) != "topic create" {
+		c.p.Name != iggyName && commandOf(c.node) != "topic create" {
 		for _, name := range slices.DeleteFunc(c.existing("topic", last), unsafeName) {
 			add(name, "")
 		}
@@ -248,8 +248,8 @@ func (c *completion) argument(name string) string {
 
 // completionScript is that of a shell, for the name that the program was called by.
 func (p *Process) completionScript(shell string) string {
-	if p.Name == referenceName {
-		return strings.ReplaceAll(completionScripts[shell], "whippet", referenceName)
+	if p.Name == iggyName {
+		return strings.ReplaceAll(completionScripts[shell], "whippet", iggyName)
 	}
 	return completionScripts[shell]
 }

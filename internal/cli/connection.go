@@ -35,7 +35,7 @@ func givenIn(ctx *kong.Context) connect.Names { return flagsIn(ctx, false) }
 func (inv *invocation) connectionInput(ctx *kong.Context) connect.Input {
 	in := connect.Input{
 		Flags: map[string]string{}, Given: inv.given, Inherited: flagsIn(ctx, true), Args: inv.Args, Getenv: inv.Getenv,
-		AsIggy: inv.Name == referenceName, LogsOut: strings.HasSuffix(pathOf(inv.command), " logout"),
+		AsIggy: inv.Name == iggyName, LogsOut: strings.HasSuffix(pathOf(inv.command), " logout"),
 		Container: findContainer(inv.Getenv), Session: inv.cachedSession, StoredToken: inv.storedToken,
 		ProviderLogin: inv.savedProviderLogin,
 		LocalServers:  func() []connect.LocalServer { return connect.RunningServers(inv.Getenv) },
@@ -60,7 +60,7 @@ func (inv *invocation) newPlan(decide func(connect.Input) (connect.Plan, error))
 	if err != nil {
 		return p, err
 	}
-	if p, err = decide(inv.input); errors.Is(err, connect.ErrLonePassword) && inv.Name != referenceName && takesPartition(inv.command) {
+	if p, err = decide(inv.input); errors.Is(err, connect.ErrLonePassword) && inv.Name != iggyName && takesPartition(inv.command) {
 		if _, err := strconv.ParseUint(g.Password, 10, 32); err == nil {
 			return p, badUsage("-p is short for --password, which requires --username; this command takes the partition as an argument")
 		}

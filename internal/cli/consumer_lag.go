@@ -11,7 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -30,7 +30,7 @@ type topicLagView struct {
 	Stream string `json:"stream"`
 	Topic  string `json:"topic"`
 	readerView
-	Queue *schema.QueueCounts `json:"queue,omitempty"`
+	Queue *apijson.QueueCounts `json:"queue,omitempty"`
 }
 
 // Run prints one row per group or consumer, largest lag first. If a topic cannot be queried, it prints the other rows and fails.

@@ -1,6 +1,6 @@
 // Package cli is the command line of Whippet: the grammar, the commands, and how their results are printed.
 //
-// Names, aliases, flags and outputs are those of the reference's tool; what is ours beside them (up, server,
+// Names, aliases, flags and outputs are those of Iggy's CLI; what is ours beside them (up, server,
 // bench, debug, --json, --connect, offset as an alias, --follow, --lines) does not collide with it.
 //
 // Invariants:

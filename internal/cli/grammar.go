@@ -66,7 +66,7 @@ type grammar struct {
 	Completion completionCmd `cmd:"" name:"completion" group:"node" help:"Print a shell completion script."`
 }
 
-// Globals are the options of every command; the short forms are added by expandShorts, since the reference uses
+// Globals are the options of every command; the short forms are added by expandShorts, since Iggy uses
 // the same letters again in its commands.
 type Globals struct {
 	Help        helpFlag    `name:"help" short:"h" help:"Show help."`
@@ -101,7 +101,7 @@ type Globals struct {
 }
 
 // otherTransports are the options of transports beside TCP. Those of buffers and windows are accepted without effect, so
-// that scripts and contexts written for the reference go on to parse.
+// that scripts and contexts written for Iggy go on to parse.
 type otherTransports struct {
 	CredentialsUsername string `name:"credentials-username" hidden:""`
 	CredentialsPassword string `name:"credentials-password" hidden:""`
@@ -180,7 +180,7 @@ func expandShorts(app *kong.Application, args []string) []string {
 			f := flagNamed(node, name)
 			if f != nil && f.IsBool() && isConnectionOption(f) && !given && i+1 < len(args) && isTrueOrFalse(args[i+1]) {
 				i++
-				arg += "=" + args[i] // the reference's tool takes the value of such a flag as a word of its own
+				arg += "=" + args[i] // Iggy's CLI takes the value of such a flag as a word of its own
 			}
 			out = append(out, arg)
 			if takesValue(f) && !given && i+1 < len(args) {

@@ -84,7 +84,7 @@ func TestEveryCommandAndFlagExplainsItself(t *testing.T) {
 	}
 }
 
-// The names and aliases of the reference's tool.
+// The names and aliases of Iggy's CLI.
 func TestReferenceNames(t *testing.T) {
 	parser, err := newParser(&grammar{}, Process{Stdout: io.Discard, Stderr: io.Discard})
 	if err != nil {

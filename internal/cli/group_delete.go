@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -122,7 +122,7 @@ func (c *kafkaOffsetDeleteCmd) Run(inv *invocation) error {
 		rows = append(rows, []string{o.Topic, fmt.Sprint(o.PartitionID), offsetText(o.Previous, "-")})
 	}
 	inv.out.Sheet(output.Sheet{
-		Header: []string{"Topic", "Partition", "Deleted Offset"}, Rows: rows, Doc: schema.KafkaGroupChangeOf(change, false),
+		Header: []string{"Topic", "Partition", "Deleted Offset"}, Rows: rows, Doc: apijson.KafkaGroupChangeOf(change, false),
 		None: "The group has no offsets in these partitions.",
 	})
 	return nil

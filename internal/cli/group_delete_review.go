@@ -71,7 +71,7 @@ func selectsPartition(topics []wire.KafkaPartitions, topic string, partition uin
 
 // warnOfRestart covers a consumer or group of any kind in some partitions of one topic, or in all.
 func (inv *invocation) warnOfRestart(target readerArgs, partitions ...uint32) {
-	if inv.Name == referenceName || consumerKinds[target.Kind] == wire.ConsumerExternalGroup {
+	if inv.Name == iggyName || consumerKinds[target.Kind] == wire.ConsumerExternalGroup {
 		return
 	}
 	ctx, cancel := context.WithTimeout(inv.ctx, noticeWait)

@@ -45,7 +45,7 @@ func printHelp(ctx *kong.Context, p *Process) error {
 	node, all := ctx.Selected(), givenIn(ctx)["help-all"]
 	long := all || slices.Contains(p.Args, "--help")
 	switch {
-	case p.Name == referenceName:
+	case p.Name == iggyName:
 		flagNamed(ctx.Model.Node, "help-all").Hidden = true
 		return printFullHelp(ctx, long)
 	case node == nil && all:
@@ -133,7 +133,7 @@ func plainHelp(v *kong.Value) string {
 
 // overview is what the command prints without arguments.
 func overview(parser *kong.Kong, p Process) {
-	if p.Name == referenceName {
+	if p.Name == iggyName {
 		_, _ = fmt.Fprint(p.Stdout, banner, "\n")
 	}
 	if ctx, err := kong.Trace(parser, nil); err == nil {

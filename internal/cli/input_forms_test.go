@@ -88,6 +88,6 @@ func TestInputForms(t *testing.T) {
 	token := run(0, "", "--quiet pat create ci") // with its newline
 	delete(env, "WHIPPET_CONNECT")
 	run(0, "", "me --tcp-server-address "+node.Addr()+"\r --token "+token)
-	program = referenceName
+	program = iggyName
 	run(0, "", "--tcp-server-address "+node.Addr()+" --token "+token+" topic create s month3 1 none 1M")
 }

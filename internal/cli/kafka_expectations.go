@@ -19,7 +19,7 @@ const trimAdvice = `"whippet topic trim-prefix TOPIC -o end" deletes the records
 
 // warnOfNewTopicID warns before a change that gives a topic, or all topics of a stream, a new Kafka topic id.
 func (inv *invocation) warnOfNewTopicID(stream, topic ident, effect string) {
-	if inv.Name == referenceName || inv.globals.JSON || inv.globals.Quiet {
+	if inv.Name == iggyName || inv.globals.JSON || inv.globals.Quiet {
 		return
 	}
 	if name := inv.topicOfKafkaClients(stream, topic); name != "" {
@@ -58,7 +58,7 @@ func (i ident) denotes(id uint32, name string) bool {
 
 // refuseKafkaNamesake stops a change to an Iggy consumer or group if a Kafka group of the topic has its name, and --kind does not decide.
 func (inv *invocation) refuseKafkaNamesake(t topicArgs, consumer ident) error {
-	if inv.given["kind"] || inv.Name == referenceName {
+	if inv.given["kind"] || inv.Name == iggyName {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(inv.ctx, noticeWait)
@@ -79,7 +79,7 @@ func (inv *invocation) refuseKafkaNamesake(t topicArgs, consumer ident) error {
 
 // warnOfKafkaNamesake is for the deletion of an Iggy group, which is also the last step of its move to a Kafka group of the same name.
 func (inv *invocation) warnOfKafkaNamesake(t topicArgs, group ident) {
-	if inv.Name == referenceName || inv.globals.JSON || inv.globals.Quiet {
+	if inv.Name == iggyName || inv.globals.JSON || inv.globals.Quiet {
 		return
 	}
 	ctx, cancel := context.WithTimeout(inv.ctx, noticeWait)
@@ -91,7 +91,7 @@ func (inv *invocation) warnOfKafkaNamesake(t topicArgs, group ident) {
 
 // checkDefaultKind covers an offset command that means a standalone consumer only because --kind is missing.
 func (a offsetArgs) checkDefaultKind(inv *invocation) error {
-	if inv.given["kind"] || inv.Name == referenceName {
+	if inv.given["kind"] || inv.Name == iggyName {
 		return nil
 	}
 	if err := inv.refuseKafkaNamesake(a.topicArgs, a.Consumer); err != nil || !a.Consumer.IsName() {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -86,7 +86,7 @@ func (c *kafkaGroupListCmd) Run(inv *invocation) error {
 		lagTimes = kafkaLagTimes(inv.ctx, groups, conn.DescribeKafkaGroup)
 	}
 	for _, g := range groups {
-		v := listedKafkaGroup{KafkaGroup: schema.KafkaGroupOf(&g)}
+		v := listedKafkaGroup{KafkaGroup: apijson.KafkaGroupOf(&g)}
 		if withKind {
 			v.Kind = kindKafka
 		}
@@ -163,7 +163,7 @@ func kafkaLagTimes(
 }
 
 type listedKafkaGroup struct {
-	schema.KafkaGroup
+	apijson.KafkaGroup
 
 	Kind string `json:"kind,omitempty"`
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -88,7 +88,7 @@ func (c *kafkaGroupSeekCmd) Run(inv *invocation) error {
 		rows = append(rows, []string{o.Topic, fmt.Sprint(o.PartitionID), offsetText(o.Previous, "-"), offsetText(o.Offset, "-")})
 	}
 	inv.out.Sheet(output.Sheet{
-		Header: []string{"Topic", "Partition", "Previous Offset", "New Offset"}, Rows: rows, Doc: schema.KafkaGroupChangeOf(change, c.DryRun),
+		Header: []string{"Topic", "Partition", "Previous Offset", "New Offset"}, Rows: rows, Doc: apijson.KafkaGroupChangeOf(change, c.DryRun),
 	})
 	if c.DryRun {
 		inv.out.Line("Dry run: nothing was committed.")
@@ -286,7 +286,7 @@ func parseOffsets(text []byte) (file offsetsFile, _ error) {
 func parseOffsetsJSON(text []byte) (file offsetsFile, _ error) {
 	var doc struct {
 		Name        *string
-		Uncommitted []schema.KafkaPartitions
+		Uncommitted []apijson.KafkaPartitions
 		Offsets     []struct {
 			Topic     string
 			Partition *uint32 `json:"partition_id"`

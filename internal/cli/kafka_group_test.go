@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/server"
@@ -32,7 +32,7 @@ func TestWholeKafkaGroups(t *testing.T) {
 	committed := func(line, group, want string) {
 		t.Helper()
 		mustRun(t, connect, line)
-		var g schema.KafkaGroupDetails
+		var g apijson.KafkaGroupDetails
 		if err := json.Unmarshal([]byte(mustRun(t, connect, "--json group describe "+group)), &g); err != nil {
 			t.Fatal(err)
 		}

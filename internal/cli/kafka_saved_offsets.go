@@ -7,17 +7,17 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/ops/localnode"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // savedGroup is the JSON of "group describe", which "group seek --to-file" restores.
 type savedGroup struct {
-	schema.KafkaGroupDetails
+	apijson.KafkaGroupDetails
 
 	// Uncommitted are the partitions of the group's topics in which it has no offset. A missing row of Offsets does not prove that, since
 	// users filter the rows.
-	Uncommitted []schema.KafkaPartitions `json:"uncommitted,omitempty"`
+	Uncommitted []apijson.KafkaPartitions `json:"uncommitted,omitempty"`
 }
 
 // topicPartition names a partition as Kafka's clients do.
@@ -27,7 +27,7 @@ type topicPartition struct {
 }
 
 func (inv *invocation) saveGroup(g *wire.KafkaGroupDetails) savedGroup {
-	saved := savedGroup{KafkaGroupDetails: schema.KafkaGroupDetailsOf(g)}
+	saved := savedGroup{KafkaGroupDetails: apijson.KafkaGroupDetailsOf(g)}
 	if !inv.out.JSON {
 		return saved
 	}
@@ -48,7 +48,7 @@ func (inv *invocation) saveGroup(g *wire.KafkaGroupDetails) savedGroup {
 			}
 		}
 		if len(ids) > 0 {
-			saved.Uncommitted = append(saved.Uncommitted, schema.KafkaPartitions{Topic: name, Partitions: ids})
+			saved.Uncommitted = append(saved.Uncommitted, apijson.KafkaPartitions{Topic: name, Partitions: ids})
 		}
 	}
 	return saved

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -39,7 +39,7 @@ func TestSeekRestoresAllOfASavedGroup(t *testing.T) {
 	whole := describe()
 	mustRun(t, connect, "group seek g --to start --topic a.t:1")
 	filtered := describe()
-	filtered.Offsets = slices.DeleteFunc(filtered.Offsets, func(o schema.KafkaOffset) bool { return o.PartitionID == 1 })
+	filtered.Offsets = slices.DeleteFunc(filtered.Offsets, func(o apijson.KafkaOffset) bool { return o.PartitionID == 1 })
 	older := whole
 	older.Uncommitted = nil
 

@@ -9,7 +9,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -37,8 +37,8 @@ func configsMayDelete(changes []wire.ConfigChange) bool {
 // topicLoss is what a change would delete from one topic.
 type topicLoss struct {
 	topic    string
-	deletion *schema.Deletion // nil = unknown
-	cause    error            // why it is unknown
+	deletion *apijson.Deletion // nil = unknown
+	cause    error             // why it is unknown
 }
 
 var errNoPreview = errors.New("that needs a TCP, QUIC or WebSocket connection to Whippet 0.5 or later")
@@ -65,7 +65,7 @@ func (inv *invocation) previewLoss(name string, of wire.Preview, options wire.Op
 	if err != nil || t.Deletion == nil {
 		return unknownLoss(name, err)
 	}
-	return topicLoss{topic: name, deletion: new(schema.DeletionOf(t.Deletion, units.Size))}
+	return topicLoss{topic: name, deletion: new(apijson.DeletionOf(t.Deletion, units.Size))}
 }
 
 // limitFlags are the flags of a command that can lower a limit.
@@ -91,7 +91,7 @@ func (f limitFlags) acceptLosses(inv *invocation, losses ...topicLoss) error {
 	for _, l := range losses {
 		if f.asks(inv) {
 			_, _ = fmt.Fprintln(inv.Stderr, output.Escape("Topic "+l.topic+": "+l.summary()))
-		} else if l.deletion != nil || inv.Name != referenceName { // Iggy's servers never have a preview
+		} else if l.deletion != nil || inv.Name != iggyName { // Iggy's servers never have a preview
 			inv.warnAlways("topic %s: %s", l.topic, l.summary())
 		}
 	}
@@ -109,7 +109,7 @@ func (c *topicUpdateCmd) reviewLimits(inv *invocation, options wire.Options, con
 	} else if err != nil {
 		return c.acceptLosses(inv, unknownLoss(c.path(), err))
 	}
-	var first *schema.Deletion
+	var first *apijson.Deletion
 	if len(options) > 0 && len(configs) > 0 { // retention may run between the two
 		first = inv.previewLoss(t.Name, wire.Preview{}, options, nil).deletion
 	}
@@ -129,7 +129,7 @@ func (c *topicUpdateCmd) reviewLimits(inv *invocation, options wire.Options, con
 }
 
 // reviewLimits returns the preview for the command's document, or nil if there is none.
-func (c *topicAlterConfigCmd) reviewLimits(inv *invocation, changes []wire.ConfigChange) (*schema.Deletion, error) {
+func (c *topicAlterConfigCmd) reviewLimits(inv *invocation, changes []wire.ConfigChange) (*apijson.Deletion, error) {
 	if !configsMayDelete(changes) {
 		return nil, nil
 	}

@@ -66,7 +66,7 @@ func (c *messageSendCmd) choosePartitioner(inv *invocation, conn *client.Client)
 	case c.Key == nil:
 		return client.BalancedFrom(rand.Uint32()), nil // a loop of such commands is to use all partitions
 	}
-	ofKafka := inv.Name != referenceName && c.inKafkaStream(inv.ctx, conn)
+	ofKafka := inv.Name != iggyName && c.inKafkaStream(inv.ctx, conn)
 	c.StoreKey = c.StoreKey || ofKafka
 	if hash := keyhash.Hash(c.Partitioner); hash.Valid() {
 		return hashPartitioner(hash), nil

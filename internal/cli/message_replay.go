@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/clients/redrive"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -50,7 +50,7 @@ func (c *messageReplayCmd) Run(inv *invocation) error {
 	case c.Count != nil && *c.Count == 0:
 		return badUsage("--message-count must be at least 1")
 	}
-	if err := checkPartitioner(&c.Partitioner); err != nil && c.Partitioner != replay.OriginalPartition {
+	if err := checkPartitioner(&c.Partitioner); err != nil && c.Partitioner != redrive.OriginalPartition {
 		return err
 	}
 	conn, _, err := c.connect(inv)
@@ -78,33 +78,33 @@ func (c *messageReplayCmd) Run(inv *invocation) error {
 	return nil
 }
 
-func (c *messageReplayCmd) replayTopic(cluster replayCluster) (replay.Result, error) {
+func (c *messageReplayCmd) replayTopic(cluster replayCluster) (redrive.Result, error) {
 	inv := cluster.inv
 	details, err := cluster.conn.Topic(inv.ctx, c.Stream.name(), c.Topic.name())
 	if err != nil {
-		return replay.Result{}, err
+		return redrive.Result{}, err
 	}
 	cfg := c.replayConfig(cluster, details)
 	for id := range cfg.Ends {
 		cfg.Ends[id], err = endOf(inv.ctx, cluster.conn, c.topicArgs, uint32(id))
 		if err != nil {
-			return replay.Result{}, err
+			return redrive.Result{}, err
 		}
 	}
 	err = c.review(cluster, cfg)
 	if err != nil {
-		return replay.Result{}, err
+		return redrive.Result{}, err
 	}
-	return replay.Run(inv.ctx, cluster, cfg)
+	return redrive.Run(inv.ctx, cluster, cfg)
 }
 
-func (c *messageReplayCmd) replayConfig(cluster replayCluster, letters *wire.TopicDetails) replay.Config {
+func (c *messageReplayCmd) replayConfig(cluster replayCluster, letters *wire.TopicDetails) redrive.Config {
 	inv := cluster.inv
-	cfg := replay.Config{
+	cfg := redrive.Config{
 		Letters: replayTopicOf(c.topicArgs, letters), Ends: make([]uint64, len(letters.Partitions)), Consumer: string(c.Consumer),
 		DryRun: c.DryRun, Partitioner: c.Partitioner,
 		Warn: func(text string) { inv.warn("%s", text) },
-		OnDestination: func(to replay.Topic) {
+		OnDestination: func(to redrive.Topic) {
 			queues := queueNames(inv.ctx, cluster.conn, argsOfReplayTopic(to))
 			if len(queues) > 1 {
 				inv.warn("every queue of %s receives the replayed messages: %s", to.Name, strings.Join(queues, ", "))
@@ -119,7 +119,7 @@ func (c *messageReplayCmd) replayConfig(cluster replayCluster, letters *wire.Top
 		if c.ToStream.text != "" {
 			to.Stream = c.ToStream
 		}
-		cfg.Destination = sync.OnceValues(func() (replay.Topic, error) { return cluster.lookUp(inv.ctx, to) })
+		cfg.Destination = sync.OnceValues(func() (redrive.Topic, error) { return cluster.lookUp(inv.ctx, to) })
 	}
 	return cfg
 }

@@ -7,59 +7,59 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/clients/redrive"
 	"github.com/whippetmq/whippet/internal/protocol/keyhash"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// replayCluster implements [replay.Cluster] with the client, whose --timeout bounds each request.
+// replayCluster implements [redrive.Cluster] with the client, whose --timeout bounds each request.
 type replayCluster struct {
 	inv  *invocation
 	conn *client.Client
 }
 
-func replayTopicOf(t topicArgs, details *wire.TopicDetails) replay.Topic {
-	return replay.Topic{Stream: t.Stream.Identifier, Topic: t.Topic.Identifier, Name: t.path(), Path: t.streamPath(), Details: details}
+func replayTopicOf(t topicArgs, details *wire.TopicDetails) redrive.Topic {
+	return redrive.Topic{Stream: t.Stream.Identifier, Topic: t.Topic.Identifier, Name: t.path(), Path: t.streamPath(), Details: details}
 }
 
-func argsOfReplayTopic(t replay.Topic) topicArgs {
+func argsOfReplayTopic(t redrive.Topic) topicArgs {
 	return topicArgs{streamArg{ident{Identifier: t.Stream, text: t.Stream.String()}}, ident{Identifier: t.Topic, text: t.Topic.String()}}
 }
 
 // lookUp resolves a topic and checks that it exists.
-func (c replayCluster) lookUp(ctx context.Context, t topicArgs) (replay.Topic, error) {
+func (c replayCluster) lookUp(ctx context.Context, t topicArgs) (redrive.Topic, error) {
 	err := c.inv.resolveTopic(c.conn, &t.Stream, &t.Topic)
 	if err != nil {
-		return replay.Topic{}, err
+		return redrive.Topic{}, err
 	}
 	details, err := c.conn.Topic(ctx, t.Stream.name(), t.Topic.name())
 	if errors.Is(err, client.ErrNotFound) { // not wrapped: that would be reported as a missing dead-letter topic
-		return replay.Topic{}, fmt.Errorf("topic %s not found; create it, or choose a destination with --to-topic", t.path())
+		return redrive.Topic{}, fmt.Errorf("topic %s not found; create it, or choose a destination with --to-topic", t.path())
 	}
 	if err != nil {
-		return replay.Topic{}, failed(err, "get topic %s", t.path())
+		return redrive.Topic{}, failed(err, "get topic %s", t.path())
 	}
 	return replayTopicOf(t, details), nil
 }
 
-// Find implements [replay.Cluster].
-func (c replayCluster) Find(ctx context.Context, stream, topic string) (replay.Topic, error) {
+// Find implements [redrive.Cluster].
+func (c replayCluster) Find(ctx context.Context, stream, topic string) (redrive.Topic, error) {
 	var t topicArgs
 	err := errors.Join(t.Stream.parse(stream), t.Topic.parse(topic))
 	if err != nil {
-		return replay.Topic{}, err
+		return redrive.Topic{}, err
 	}
 	return c.lookUp(ctx, t)
 }
 
-// FindByID implements [replay.Cluster].
-func (c replayCluster) FindByID(ctx context.Context, streamID, topicID uint32) (replay.Topic, error) {
+// FindByID implements [redrive.Cluster].
+func (c replayCluster) FindByID(ctx context.Context, streamID, topicID uint32) (redrive.Topic, error) {
 	details, err := c.conn.Topic(ctx, client.ID(streamID), client.ID(topicID))
 	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrUnauthorized) {
-		return replay.Topic{}, nil
+		return redrive.Topic{}, nil
 	}
 	if err != nil {
-		return replay.Topic{}, err
+		return redrive.Topic{}, err
 	}
 	stream := ident{Identifier: wire.ID(streamID), text: fmt.Sprint(streamID)}
 	s, err := c.conn.Stream(ctx, stream.name())
@@ -69,8 +69,8 @@ func (c replayCluster) FindByID(ctx context.Context, streamID, topicID uint32) (
 	return replayTopicOf(topicArgs{streamArg{stream}, ident{Identifier: wire.Name(details.Name), text: details.Name}}, details), nil
 }
 
-// Poll implements [replay.Cluster].
-func (c replayCluster) Poll(ctx context.Context, t replay.Topic, at replay.Cursor) (messages []wire.MessageView, _ error) {
+// Poll implements [redrive.Cluster].
+func (c replayCluster) Poll(ctx context.Context, t redrive.Topic, at redrive.Cursor) (messages []wire.MessageView, _ error) {
 	polled, err := c.conn.Poll(ctx, client.PollRequest{
 		Stream: clientName(t.Stream), Topic: clientName(t.Topic), Partition: at.Partition, Consumer: at.Consumer, Strategy: at.Strategy,
 		Count: at.Count,
@@ -86,8 +86,8 @@ func (c replayCluster) Poll(ctx context.Context, t replay.Topic, at replay.Curso
 	return messages, nil
 }
 
-// Send implements [replay.Cluster].
-func (c replayCluster) Send(ctx context.Context, t replay.Topic, to wire.Partitioning, messages []wire.Message) error {
+// Send implements [redrive.Cluster].
+func (c replayCluster) Send(ctx context.Context, t redrive.Topic, to wire.Partitioning, messages []wire.Message) error {
 	batch := make([]client.Message, len(messages))
 	for i, m := range messages {
 		batch[i] = client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}
@@ -96,15 +96,15 @@ func (c replayCluster) Send(ctx context.Context, t replay.Topic, to wire.Partiti
 	return err
 }
 
-// Commit implements [replay.Cluster].
-func (c replayCluster) Commit(ctx context.Context, t replay.Topic, consumer wire.Consumer, partition uint32, next uint64) error {
+// Commit implements [redrive.Cluster].
+func (c replayCluster) Commit(ctx context.Context, t redrive.Topic, consumer wire.Consumer, partition uint32, next uint64) error {
 	if next == 0 {
 		return c.conn.RewindConsumerOffset(ctx, consumer, clientName(t.Stream), clientName(t.Topic), partition)
 	}
 	return c.conn.StoreConsumerOffset(ctx, consumer, clientName(t.Stream), clientName(t.Topic), partition, next-1)
 }
 
-// SampleKeys implements [replay.Cluster].
-func (c replayCluster) SampleKeys(ctx context.Context, t replay.Topic) (keyhash.Sample, error) {
+// SampleKeys implements [redrive.Cluster].
+func (c replayCluster) SampleKeys(ctx context.Context, t redrive.Topic) (keyhash.Sample, error) {
 	return sampleKeys(ctx, c.conn, argsOfReplayTopic(t), t.Details, sampleTimeout)
 }

@@ -3,13 +3,13 @@ package cli
 import (
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/clients/redrive"
 )
 
 // review reads the dead letters once to count them. A failed count does not prevent the replay.
-func (c *messageReplayCmd) review(cluster replayCluster, cfg replay.Config) error {
+func (c *messageReplayCmd) review(cluster replayCluster, cfg redrive.Config) error {
 	inv := cluster.inv
-	n, err := replay.Count(inv.ctx, cluster, cfg)
+	n, err := redrive.Count(inv.ctx, cluster, cfg)
 	if err != nil && inv.ctx.Err() != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (c *messageReplayCmd) review(cluster replayCluster, cfg replay.Config) erro
 }
 
 // describeEffects omits the number of records in a dry run, which prints it as its result.
-func (c *messageReplayCmd) describeEffects(n replay.Counts) (effects []string) {
+func (c *messageReplayCmd) describeEffects(n redrive.Counts) (effects []string) {
 	if n.Records > 0 && !c.DryRun {
 		effects = append(effects, fmt.Sprintf("this sends %s of %s again", plural(n.Records, "record"), c.path()))
 	}

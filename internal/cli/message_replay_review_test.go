@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/clients/redrive"
 )
 
 func TestReplayContinuesWithoutACount(t *testing.T) {
@@ -25,7 +25,7 @@ func TestReplayContinuesWithoutACount(t *testing.T) {
 
 func TestReplayEndsIfItsCountIsCanceled(t *testing.T) {
 	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
-		r.createWithRecords("dead", 2*replay.PollCount)
+		r.createWithRecords("dead", 2*redrive.PollCount)
 		r.must("topic create t")
 		ctx, cancel := context.WithCancel(r.ctx)
 		defer cancel()

@@ -10,7 +10,7 @@ import (
 )
 
 // Binary message files are messages back to back, each as a 64-byte header, its payload and its user headers. The
-// header is the reference's older one:
+// header is Iggy's older one:
 //
 //	0 checksum u64, 8 id u128, 24 offset u64, 32 timestamp u64, 40 origin timestamp u64,
 //	48 length of the user headers u32, 52 length of the payload u32, 56 reserved u64 (zero)

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -55,7 +55,7 @@ func printPromoted(inv *invocation, m *wire.MirrorStatus, verb string) {
 	if !inv.out.JSON {
 		inv.out.Sheet(mirrorPartitionSheet(inv, m.Topics))
 	}
-	inv.out.Done(schema.MirrorOf(m), "%s %s of mirror %s", verb, plural(uint64(len(m.Topics)), "topic"), m.Settings.Name)
+	inv.out.Done(apijson.MirrorOf(m), "%s %s of mirror %s", verb, plural(uint64(len(m.Topics)), "topic"), m.Settings.Name)
 	for _, line := range mirrorNotes(m) {
 		inv.warn("%s", line)
 	}

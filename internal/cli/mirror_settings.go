@@ -9,7 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -103,7 +103,7 @@ func (*mirrorCreateCmd) Help() string {
 
 // Run creates the mirror.
 func (c *mirrorCreateCmd) Run(inv *invocation) error {
-	s := wire.MirrorSettings{Name: c.Name, Groups: schema.AllGroups}
+	s := wire.MirrorSettings{Name: c.Name, Groups: apijson.AllGroups}
 	if err := cmp.Or(c.checkPatterns(inv), c.applyTo(&s)); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (c *mirrorCreateCmd) Run(inv *invocation) error {
 		return err
 	})
 	if err == nil {
-		inv.out.Done(schema.MirrorSettingsOf(s), `Created mirror %s. Follow it with "whippet mirror status %[1]s --wait".`, c.Name)
+		inv.out.Done(apijson.MirrorSettingsOf(s), `Created mirror %s. Follow it with "whippet mirror status %[1]s --wait".`, c.Name)
 	}
 	return err
 }
@@ -171,7 +171,7 @@ func (c *mirrorUpdateCmd) Run(inv *invocation) error {
 			return err
 		}
 		if err = conn.UpdateMirror(inv.ctx, m.Settings); err == nil {
-			inv.out.Done(schema.MirrorSettingsOf(m.Settings), "Updated mirror %s", c.Name)
+			inv.out.Done(apijson.MirrorSettingsOf(m.Settings), "Updated mirror %s", c.Name)
 			warnOfLateGroups(inv, before, m)
 		}
 		return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -28,7 +28,7 @@ func (c *mirrorListCmd) Run(inv *invocation) error {
 		return failed(explainMirrorError(err), "list the mirrors")
 	}
 	sheet := output.Sheet{
-		Header: []string{"Name", "Source", "Topics", "Lag", "Lag time", "Problems"}, Doc: schema.MirrorsOf(mirrors), List: c.list(),
+		Header: []string{"Name", "Source", "Topics", "Lag", "Lag time", "Problems"}, Doc: apijson.MirrorsOf(mirrors), List: c.list(),
 	}
 	if inv.out.Terse {
 		sheet.None = `No mirrors. Create one with "whippet mirror create".`

@@ -8,7 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -27,7 +27,7 @@ func (*mirrorVerifyCmd) Help() string {
 type verifiedPartition struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition_id"`
-	schema.MirrorVerification
+	apijson.MirrorVerification
 }
 
 // Run compares the partitions one after the other, which bounds the load on the source.
@@ -86,7 +86,7 @@ func selectMirrorPartitions(m *wire.MirrorStatus, names []string) (selected []ve
 	}
 	for _, t := range m.Missing {
 		if len(names) == 0 || slices.Contains(names, t.Name) {
-			selected = append(selected, verifiedPartition{t.Name, 0, schema.MirrorVerification{Difference: "missing: " + missingReason(t)}})
+			selected = append(selected, verifiedPartition{t.Name, 0, apijson.MirrorVerification{Difference: "missing: " + missingReason(t)}})
 		}
 	}
 	if len(selected) == 0 {

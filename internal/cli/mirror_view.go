@@ -9,13 +9,13 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // printMirror prints the status of a mirror. Reasons are too long for a cell, so they follow the tables.
 func printMirror(inv *invocation, m *wire.MirrorStatus, partitions bool) {
-	if inv.out.Details("Property", "Value", mirrorDetails(m), schema.MirrorOf(m)); inv.out.JSON {
+	if inv.out.Details("Property", "Value", mirrorDetails(m), apijson.MirrorOf(m)); inv.out.JSON {
 		return
 	}
 	inv.out.Sheet(mirrorTopicSheet(m.Topics))

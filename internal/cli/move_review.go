@@ -94,7 +94,7 @@ func (f confirmFlag) reviewPositions(inv *invocation, t topicArgs, r *reader, na
 
 // reviewOverwrite is reviewPositions for a command that does not need to look up the reader. It may lack the permission to.
 func (f confirmFlag) reviewOverwrite(inv *invocation, target readerArgs, positions []nextView) error {
-	if inv.Name == referenceName || consumerKinds[target.Kind] == wire.ConsumerExternalGroup {
+	if inv.Name == iggyName || consumerKinds[target.Kind] == wire.ConsumerExternalGroup {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(inv.ctx, noticeWait)

@@ -165,7 +165,7 @@ func (c *segmentDeleteCmd) Run(inv *invocation) error {
 		return failed(err, "delete %s of partition %d, %s", n, c.Partition, c.topicArgs)
 	}
 	v := segmentsView{Stream: c.Stream.String(), Topic: c.Topic.String(), Partition: c.Partition, Segments: c.Count}
-	if inv.Name != referenceName { // which says what it was asked for
+	if inv.Name != iggyName { // which says what it was asked for
 		left, err := c.segments(inv.ctx, conn)
 		if err != nil {
 			return failed(err, "count the remaining segments of partition %d, %s", c.Partition, c.topicArgs)

@@ -134,7 +134,7 @@ func (c *patDeleteCmd) Run(inv *invocation) error {
 	inv.out.Result(deleted{Deleted: true, Name: c.Name},
 		"Deleted token "+c.Name,
 		"Personal access token with name: %s deleted", c.Name)
-	if inv.Name != referenceName && !inv.globals.Quiet {
+	if inv.Name != iggyName && !inv.globals.Quiet {
 		_, _ = fmt.Fprintln(inv.Stderr, leakedTokenNote)
 	}
 	return nil

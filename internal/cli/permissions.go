@@ -95,7 +95,7 @@ type idOf func(stream, topic string) (uint32, error)
 func (inv *invocation) unasked() idOf {
 	ids := map[[2]string]uint32{}
 	return func(stream, topic string) (uint32, error) {
-		if last := cmp.Or(topic, stream); inv.Name == referenceName && strings.Trim(last, "0123456789") != "" {
+		if last := cmp.Or(topic, stream); inv.Name == iggyName && strings.Trim(last, "0123456789") != "" {
 			return 0, badUsage("%q is not an ID", last) // its scripts may count on that
 		}
 		key := [2]string{stream, topic}
@@ -124,7 +124,7 @@ func (inv *invocation) idOf(conn *client.Client) idOf {
 			return 0, err
 		}
 		number, numeric := last.Number()
-		if numeric && inv.Name == referenceName {
+		if numeric && inv.Name == iggyName {
 			return number, nil // its scripts may make users first
 		}
 		object := wire.Object{Kind: wire.ObjectStream, Stream: s.Identifier}

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -84,7 +84,7 @@ func (c *queueResetCmd) Run(inv *invocation) error {
 		if err := conn.ResetQueue(inv.ctx, stream, topic, c.Name, position); err != nil {
 			return err
 		}
-		inv.out.Done(schema.QueueResetOf(position), "Reset %s", c.title())
+		inv.out.Done(apijson.QueueResetOf(position), "Reset %s", c.title())
 		return nil
 	})
 }

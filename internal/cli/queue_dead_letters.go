@@ -20,7 +20,7 @@ func (inv *invocation) deadLetterProblems() (byQueue map[string]string, ok bool)
 // watchDeadLetters precedes a change of users or ACLs. Its result follows the change, and names the queues whose dead letters it has
 // stopped.
 func (inv *invocation) watchDeadLetters() (report func()) {
-	if inv.Name == referenceName {
+	if inv.Name == iggyName {
 		return func() {}
 	}
 	before, ok := inv.deadLetterProblems()

@@ -9,8 +9,8 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -59,7 +59,7 @@ func (c *queueScheduledCmd) Run(inv *invocation) error {
 func (c *queueScheduledCmd) sheet(inv *invocation, listed []wire.ScheduledMessage) output.Sheet {
 	sheet := output.Sheet{
 		Header: []string{"Due" + inv.times.utcLabel, "Partition", "Offset", "Key", "Value", "Value size"},
-		Doc:    schema.ScheduledMessagesOf(listed), List: c.list(),
+		Doc:    apijson.ScheduledMessagesOf(listed), List: c.list(),
 	}
 	if !sheet.List {
 		sheet.None = "No records are scheduled."
@@ -127,9 +127,9 @@ func (c *queueCancelCmd) cancelOffset(inv *invocation, q *client.Queue) error {
 	}
 	record := fmt.Sprintf("the record at offset %d of partition %d", *c.Offset, *c.Partition)
 	if canceled {
-		inv.out.Done(schema.Canceled{Count: 1}, "Canceled %s in %s%s", record, c.title(), c.describeRecord(inv))
+		inv.out.Done(apijson.Canceled{Count: 1}, "Canceled %s in %s%s", record, c.title(), c.describeRecord(inv))
 	} else {
-		inv.out.Done(schema.Canceled{}, "Canceled nothing: %s has been canceled, processed or deleted already", record)
+		inv.out.Done(apijson.Canceled{}, "Canceled nothing: %s has been canceled, processed or deleted already", record)
 	}
 	return nil
 }
@@ -160,9 +160,9 @@ func (c *queueCancelCmd) cancelKey(inv *invocation, q *client.Queue) error {
 		return err
 	}
 	if count > 0 {
-		inv.out.Done(schema.Canceled{Count: count}, "Canceled %s with the key %q in %s", plural(count, "record"), *c.Key, c.title())
+		inv.out.Done(apijson.Canceled{Count: count}, "Canceled %s with the key %q in %s", plural(count, "record"), *c.Key, c.title())
 	} else {
-		inv.out.Done(schema.Canceled{}, "Canceled nothing: %s has no scheduled record with the stored key %q", c.title(), *c.Key)
+		inv.out.Done(apijson.Canceled{}, "Canceled nothing: %s has no scheduled record with the stored key %q", c.title(), *c.Key)
 	}
 	return nil
 }

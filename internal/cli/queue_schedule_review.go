@@ -45,7 +45,7 @@ func (inv *invocation) warnOfDroppedSchedules(stream, topic ident, deletes delet
 
 // droppedSchedules covers the queues that the user may see.
 func (inv *invocation) droppedSchedules(stream, topic ident, deletes deletedRecords) (effects []string) {
-	if inv.Name == referenceName {
+	if inv.Name == iggyName {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(inv.ctx, noticeWait)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -66,7 +66,7 @@ func (c *queueListCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(explainQueueError(err), "list the queues")
 	}
-	sheet := output.Sheet{Header: append([]string{"Stream", "Topic", "Queue"}, queueCountsHeader...), Doc: schema.QueuesOf(queues)}
+	sheet := output.Sheet{Header: append([]string{"Stream", "Topic", "Queue"}, queueCountsHeader...), Doc: apijson.QueuesOf(queues)}
 	if sheet.List = c.list(); inv.out.Terse {
 		sheet.None = `No queues. Create one with "whippet queue create".`
 	}
@@ -98,7 +98,7 @@ func (c *queueGetCmd) Run(inv *invocation) error {
 	return c.withClient(inv, "get", func(conn *client.Client, stream, topic string) error {
 		q, err := conn.QueueStatus(inv.ctx, stream, topic, c.Name)
 		if err == nil {
-			inv.out.Details("Property", "Value", queueDetails(inv.times, q), schema.QueueOf(q))
+			inv.out.Details("Property", "Value", queueDetails(inv.times, q), apijson.QueueOf(q))
 			inv.warnOfQueueProblems(q)
 			inv.warnOfBlocked(c.Stream, c.Topic, nil)
 		}
@@ -150,7 +150,7 @@ func queueLags(ctx context.Context, conn *client.Client, stream, topic ident) (v
 		views = append(views, topicLagView{q.Stream, q.Topic, readerView{
 			Kind: kindText(wire.ConsumerQueue), Name: q.Name, Messages: total.Backlog, Seconds: float64(total.OldestAgeMillis) / 1000,
 			waiting: total.OldestAgeMillis * 1000,
-		}, new(schema.QueueCounts(total))})
+		}, new(apijson.QueueCounts(total))})
 	}
 	return views, err
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -99,7 +99,7 @@ func TestAnUnavailablePartitionIsNotAnEmptyQueue(t *testing.T) {
 			t.Errorf("top shows the backlog %+v", b)
 		}
 	}
-	doc := schema.QueueOf(&status)
+	doc := apijson.QueueOf(&status)
 	if doc.Counts != nil || doc.Partitions[0].Counts == nil || doc.Partitions[1].Start != nil {
 		t.Errorf("%+v", doc)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/ops/spec"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -137,7 +137,7 @@ func (c *quotaListCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	sheet := output.Sheet{Header: []string{"User", "Client ID", "IP", "Quota", "Value"}, Doc: schema.QuotasOf(list), List: c.list()}
+	sheet := output.Sheet{Header: []string{"User", "Client ID", "IP", "Quota", "Value"}, Doc: apijson.QuotasOf(list), List: c.list()}
 	for _, q := range list {
 		for _, v := range q.Values {
 			value := strconv.FormatFloat(v.Value, 'f', -1, 64)

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 )
 
 type schemaCmd struct {
@@ -34,13 +34,13 @@ type schemaView struct {
 	Type       string                     `json:"type"`
 	Deleted    bool                       `json:"deleted,omitempty"`
 	Schema     string                     `json:"schema,omitempty"`
-	References []schemaregistry.Reference `json:"references,omitempty"`
+	References []registryclient.Reference `json:"references,omitempty"`
 	Metadata   map[string]any             `json:"metadata,omitempty"`
 	RuleSet    map[string]any             `json:"rule_set,omitempty"`
 }
 
 // summarizeSchema leaves out the content.
-func summarizeSchema(v *schemaregistry.Version) schemaView {
+func summarizeSchema(v *registryclient.Version) schemaView {
 	return schemaView{Subject: v.Subject, Version: v.Version, ID: v.ID, Type: v.Type, Deleted: v.Deleted}
 }
 
@@ -50,7 +50,7 @@ func parseSchemaVersion(text *string, omitted int) (int, error) {
 		return omitted, nil
 	}
 	if sameKeyword(*text, "latest") {
-		return schemaregistry.Latest, nil
+		return registryclient.Latest, nil
 	}
 	n, err := strconv.ParseUint(*text, 10, 31)
 	if err != nil || n == 0 {
@@ -66,7 +66,7 @@ func cutSchemaVersion(text string) (subject string, version int) {
 			return text[:at], version
 		}
 	}
-	return text, schemaregistry.Latest
+	return text, registryclient.Latest
 }
 
 func versionTitle(subject string, version int) string {
@@ -79,18 +79,18 @@ func versionTitle(subject string, version int) string {
 // schemaFailed is like failed for a request to a registry. It has the registry's whole reason, and advice.
 func schemaFailed(err error, format string, args ...any) error {
 	text := failed(err, format, args...).Error()
-	refusal, refused := errors.AsType[*schemaregistry.Refusal](err)
+	refusal, refused := errors.AsType[*registryclient.Refusal](err)
 	switch {
-	case errors.Is(err, schemaregistry.ErrCredentials):
+	case errors.Is(err, registryclient.ErrCredentials):
 		return &advisedError{text, "With a URL, the cluster's login is not used. Pass --schema-registry-username and " +
 			"--schema-registry-password, or --schema-registry-token."}
 	case !refused:
 		return failed(err, format, args...)
-	case refusal.Code < 1000 && errors.Is(err, schemaregistry.ErrNotFound): // the code for a missing object has five digits
+	case refusal.Code < 1000 && errors.Is(err, registryclient.ErrNotFound): // the code for a missing object has five digits
 		return &advisedError{text, "The server does not know this request. Check the registry's URL."}
 	}
 	text = strings.Replace(text, refusal.Error(), refusal.Message, 1)
-	if errors.Is(err, schemaregistry.ErrNotFound) {
+	if errors.Is(err, registryclient.ErrNotFound) {
 		return &advisedError{text, `Run "whippet schema list" to see what exists.`}
 	}
 	return errors.New(text)

@@ -5,8 +5,8 @@ import (
 	"net"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/ops/schemacopy"
 )
 
@@ -61,7 +61,7 @@ func (c *schemaCopyCmd) Run(inv *invocation) error {
 func sameRegistry(a, b string) bool { return strings.TrimRight(a, "/") == strings.TrimRight(b, "/") }
 
 // namedRegistry opens the registry of an argument. The configured credentials go only to the configured URL.
-func (inv *invocation) namedRegistry(role, name string) (*schemaregistry.Registry, error) {
+func (inv *invocation) namedRegistry(role, name string) (*registryclient.Client, error) {
 	switch {
 	case sameKeyword(name, "builtin"), sameKeyword(name, "built-in"):
 		return inv.builtInRegistry(schemaTimeout)
@@ -75,11 +75,11 @@ func (inv *invocation) namedRegistry(role, name string) (*schemaregistry.Registr
 	return registry, nil
 }
 
-func (inv *invocation) newRegistry(cfg config.SchemaRegistry) (*schemaregistry.Registry, error) {
+func (inv *invocation) newRegistry(cfg config.SchemaRegistry) (*registryclient.Client, error) {
 	if inv.dialer == nil {
-		return schemaregistry.New(cfg)
+		return registryclient.New(cfg)
 	}
-	return schemaregistry.NewWithDialer(cfg, func(ctx context.Context, _, address string) (net.Conn, error) {
+	return registryclient.NewWithDialer(cfg, func(ctx context.Context, _, address string) (net.Conn, error) {
 		return inv.dialer.Dial(ctx, address)
 	})
 }

@@ -3,7 +3,7 @@ package cli
 import (
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 )
 
 type schemaDeleteCmd struct {
@@ -18,7 +18,7 @@ func (c *schemaDeleteCmd) Run(inv *invocation) error {
 	if c.Subject == "" {
 		return errEmptySubject
 	}
-	number, err := parseSchemaVersion(c.Number, schemaregistry.AllVersions)
+	number, err := parseSchemaVersion(c.Number, registryclient.AllVersions)
 	if err != nil {
 		return err
 	}
@@ -33,10 +33,10 @@ func (c *schemaDeleteCmd) Run(inv *invocation) error {
 		return fmt.Errorf("%s is an alias, so this would delete the schemas of %s: name that subject if you mean it, "+
 			"or remove the alias with DELETE /config/SUBJECT", c.Subject, target)
 	}
-	if number == schemaregistry.Latest { // the question and the deletion must mean the same version
+	if number == registryclient.Latest { // the question and the deletion must mean the same version
 		v, err := registry.Version(inv.ctx, c.Subject, number)
 		if err == nil && v.Version <= 0 {
-			err = schemaregistry.ErrNotFound
+			err = registryclient.ErrNotFound
 		}
 		if err != nil {
 			return schemaFailed(err, "find the latest version of %s", c.Subject)

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/internal/base/textfile"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 )
 
 // schemaFileArgs name a schema file and the subject that it is meant for.
@@ -29,9 +29,9 @@ var schemaTypes = map[string]string{"avro": "AVRO", "avsc": "AVRO", "protobuf": 
 // maxSchemaFile keeps a file that was named by mistake out of memory. Registries have lower limits.
 const maxSchemaFile = 16 << 20
 
-func (a *schemaFileArgs) load(inv *invocation) (v *schemaregistry.Version, err error) {
+func (a *schemaFileArgs) load(inv *invocation) (v *registryclient.Version, err error) {
 	kind := cmp.Or(a.Type, strings.TrimPrefix(filepath.Ext(a.File), "."))
-	v = &schemaregistry.Version{Subject: a.Subject, Type: schemaTypes[strings.ToLower(kind)]}
+	v = &registryclient.Version{Subject: a.Subject, Type: schemaTypes[strings.ToLower(kind)]}
 	switch {
 	case a.Subject == "":
 		return nil, errEmptySubject
@@ -46,7 +46,7 @@ func (a *schemaFileArgs) load(inv *invocation) (v *schemaregistry.Version, err e
 		if name == "" || subject == "" {
 			return nil, badUsage("--reference %q is not NAME=SUBJECT[:VERSION]", text)
 		}
-		v.References = append(v.References, schemaregistry.Reference{Name: name, Subject: subject, Version: version})
+		v.References = append(v.References, registryclient.Reference{Name: name, Subject: subject, Version: version})
 	}
 	if v.Schema, err = a.read(inv); err != nil {
 		return nil, failed(err, "read %s", a.fileName())
@@ -64,7 +64,7 @@ func (a *schemaFileArgs) fileName() string {
 var namedAvroType = regexp.MustCompile(`"type"\s*:\s*"(record|enum|fixed)"`)
 
 // typeHint explains the likely failure of an Avro schema whose file has the extension .json.
-func (a *schemaFileArgs) typeHint(v *schemaregistry.Version) string {
+func (a *schemaFileArgs) typeHint(v *registryclient.Version) string {
 	if a.Type != "" || v.Type != schemaTypes["json"] || !namedAvroType.MatchString(v.Schema) {
 		return ""
 	}
@@ -152,7 +152,7 @@ func (c *schemaCheckCmd) Run(inv *invocation) error {
 		return schemaFailed(err, "check %s", c.fileName())
 	}
 	versions, err := registry.Versions(inv.ctx, c.Subject)
-	if err != nil && !errors.Is(err, schemaregistry.ErrNotFound) {
+	if err != nil && !errors.Is(err, registryclient.ErrNotFound) {
 		return schemaFailed(err, "list the versions of %s", c.Subject)
 	}
 	doc := struct {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
 	"github.com/whippetmq/whippet/wire"
@@ -86,10 +86,10 @@ func (inv *invocation) registryWait(usual time.Duration) time.Duration {
 }
 
 // configuredRegistry returns a client of the registry of registryConfig, which must have a URL.
-func (inv *invocation) configuredRegistry(timeout time.Duration) (*schemaregistry.Registry, error) {
+func (inv *invocation) configuredRegistry(timeout time.Duration) (*registryclient.Client, error) {
 	cfg := inv.registryConfig()
 	cfg.Timeout = inv.registryWait(timeout)
-	registry, err := schemaregistry.New(cfg)
+	registry, err := registryclient.New(cfg)
 	if problem := cmp.Or(inv.input.File.RegistryErr, err); problem != nil && inv.fileRegistryWins() {
 		return nil, fmt.Errorf("the schema registry of --command-config %s: %w", inv.globals.CommandConfig, problem)
 	}
@@ -100,7 +100,7 @@ func (inv *invocation) configuredRegistry(timeout time.Duration) (*schemaregistr
 }
 
 // builtInRegistry returns a client of the cluster's own registry.
-func (inv *invocation) builtInRegistry(timeout time.Duration) (*schemaregistry.Registry, error) {
+func (inv *invocation) builtInRegistry(timeout time.Duration) (*registryclient.Client, error) {
 	conn, err := inv.connect()
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (inv *invocation) checkRegistryFlags() error {
 }
 
 // openRegistry returns a client of the configured registry, or else of the built-in one. The caller closes it.
-func (inv *invocation) openRegistry() (*schemaregistry.Registry, error) {
+func (inv *invocation) openRegistry() (*registryclient.Client, error) {
 	if inv.registryConfig().URL != "" {
 		return inv.configuredRegistry(schemaTimeout)
 	}
@@ -140,7 +140,7 @@ func (inv *invocation) openRegistry() (*schemaregistry.Registry, error) {
 type recordDecoder struct {
 	recordview.Decoder
 	inv      *invocation
-	registry *schemaregistry.Registry // nil if none is configured, and the built-in one has not been found
+	registry *registryclient.Client // nil if none is configured, and the built-in one has not been found
 
 	searchErr  error // of the last search for the built-in registry
 	nextSearch time.Time

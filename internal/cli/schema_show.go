@@ -12,7 +12,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 )
 
 type schemaListCmd struct {
@@ -27,7 +27,7 @@ func (c *schemaListCmd) Run(inv *invocation) error {
 		return err
 	}
 	defer registry.Close()
-	var versions []*schemaregistry.Version
+	var versions []*registryclient.Version
 	if c.Subject == "" {
 		versions, err = latestSchemas(inv, registry)
 	} else {
@@ -52,24 +52,24 @@ func (c *schemaListCmd) Run(inv *invocation) error {
 	return nil
 }
 
-func latestSchemas(inv *invocation, registry *schemaregistry.Registry) ([]*schemaregistry.Version, error) {
+func latestSchemas(inv *invocation, registry *registryclient.Client) ([]*registryclient.Version, error) {
 	subjects, err := registry.Subjects(inv.ctx)
 	if err != nil {
 		return nil, err
 	}
-	versions := make([]*schemaregistry.Version, len(subjects))
+	versions := make([]*registryclient.Version, len(subjects))
 	readers, ctx := errgroup.WithContext(inv.ctx)
-	readers.SetLimit(schemaregistry.MaxRequests)
+	readers.SetLimit(registryclient.MaxRequests)
 	for i, subject := range subjects {
 		readers.Go(func() (err error) {
-			if versions[i], err = registry.Version(ctx, subject, schemaregistry.Latest); errors.Is(err, schemaregistry.ErrNotFound) {
+			if versions[i], err = registry.Version(ctx, subject, registryclient.Latest); errors.Is(err, registryclient.ErrNotFound) {
 				return nil // deleted in the meantime
 			}
 			return err
 		})
 	}
 	err = readers.Wait()
-	return slices.DeleteFunc(versions, func(v *schemaregistry.Version) bool { return v == nil }), err
+	return slices.DeleteFunc(versions, func(v *registryclient.Version) bool { return v == nil }), err
 }
 
 type schemaGetCmd struct {
@@ -83,7 +83,7 @@ func (c *schemaGetCmd) Run(inv *invocation) error {
 	if (c.Subject == "") == (c.ID == nil) {
 		return badUsage("expected either a subject or --id")
 	}
-	number, err := parseSchemaVersion(c.Number, schemaregistry.Latest)
+	number, err := parseSchemaVersion(c.Number, registryclient.Latest)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *schemaGetCmd) Run(inv *invocation) error {
 		return err
 	}
 	defer registry.Close()
-	var v *schemaregistry.Version
+	var v *registryclient.Version
 	if c.ID != nil {
 		v, err = registry.ByID(inv.ctx, *c.ID)
 	} else {
@@ -113,7 +113,7 @@ func (c *schemaGetCmd) Run(inv *invocation) error {
 	return nil
 }
 
-func describeSchema(v *schemaregistry.Version) string {
+func describeSchema(v *registryclient.Version) string {
 	head := fmt.Sprintf("Schema %d (%s)", v.ID, v.Type)
 	if v.Subject != "" {
 		head += ", " + versionTitle(v.Subject, v.Version)
@@ -139,7 +139,7 @@ func (c *schemaStatusCmd) Run(inv *invocation) error {
 	}
 	defer registry.Close()
 	s, err := registry.Status(inv.ctx)
-	if errors.Is(err, schemaregistry.ErrNotFound) {
+	if errors.Is(err, registryclient.ErrNotFound) {
 		return errors.New("only Whippet's built-in schema registry has a status, and the URL is that of another server")
 	} else if err != nil {
 		return schemaFailed(err, "get the registry's status")

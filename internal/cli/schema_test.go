@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -85,7 +85,7 @@ func TestSchemaDeleteRefusesAnAlias(t *testing.T) {
 	t.Parallel()
 	n, node := startRegistryNode(t)
 	n.must(orderSchema, "schema register orders - --type avro")
-	registry, err := schemaregistry.New(config.SchemaRegistry{URL: node.SchemaRegistryURL(), Timeout: time.Minute})
+	registry, err := registryclient.New(config.SchemaRegistry{URL: node.SchemaRegistryURL(), Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,7 @@ type nodeInfo struct {
 func (c *serverCmd) Run(inv *invocation) (err error) {
 	if c.ListVars {
 		names := config.Variables()
-		if interactive(inv.Stdout) && inv.Name != referenceName { // scripts get the prefix that they know
+		if interactive(inv.Stdout) && inv.Name != iggyName { // scripts get the prefix that they know
 			for i, name := range names {
 				names[i] = config.OwnName(name)
 			}

@@ -196,7 +196,7 @@ func (c *statsCmd) Run(inv *invocation) error {
 		memory = status.Memory
 	}
 	view := viewStats(s, memory)
-	if view.GroupsIncomplete = inv.Name != referenceName && coordinatorOffline(inv, conn); view.GroupsIncomplete {
+	if view.GroupsIncomplete = inv.Name != iggyName && coordinatorOffline(inv, conn); view.GroupsIncomplete {
 		inv.warn("the count of consumer groups may be too low: a coordinator of Kafka's groups is offline")
 	}
 	p := *inv.out
@@ -228,9 +228,9 @@ func coordinatorOffline(inv *invocation, conn *client.Client) bool {
 	return int(h.OfflineCount) > len(h.Offline) || slices.ContainsFunc(h.Offline, isCoordinator) // a long list is cut off before them
 }
 
-// statsRows are for people, or, for the scripts of the reference's tool, those that it prints.
+// statsRows are for people, or, for the scripts of Iggy's CLI, those that it prints.
 func (inv *invocation) statsRows(s *wire.Stats, memory []wire.MemoryAccount) [][]string {
-	if inv.Name != referenceName {
+	if inv.Name != iggyName {
 		percent := func(p float32) string { return fmt.Sprintf("%.2f%%", p) }
 		rows := inv.rowsOfStats(s, units.Size, percent, units.Duration(s.RunTime/1e6*1e6))
 		for _, r := range rows {
@@ -308,7 +308,7 @@ func (c *optionsCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "describe the options of %ss", c.Scope)
 	}
-	if scope == wire.ScopeTopic && inv.Name != referenceName {
+	if scope == wire.ScopeTopic && inv.Name != iggyName {
 		catalog.Entries = completeTopicCatalog(inv.ctx, conn, catalog.Entries)
 	}
 	views := make([]optionSpecView, 0, len(catalog.Entries))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -87,7 +87,7 @@ func (c *tierClaimCmd) Run(inv *invocation) error {
 		}
 		inv.warn("%v", err)
 	}
-	view, effect := tierClaimView{Unreferenced: (*schema.UnreferencedObjects)(count)}, describeUnreferenced(count)
+	view, effect := tierClaimView{Unreferenced: (*apijson.UnreferencedObjects)(count)}, describeUnreferenced(count)
 	if c.DryRun {
 		inv.out.Done(view, "After a claim, %s", effect)
 		return nil
@@ -104,8 +104,8 @@ func (c *tierClaimCmd) Run(inv *invocation) error {
 }
 
 type tierClaimView struct {
-	schema.StoreClaim
-	Unreferenced *schema.UnreferencedObjects `json:"unreferenced"` // null = unknown
+	apijson.StoreClaim
+	Unreferenced *apijson.UnreferencedObjects `json:"unreferenced"` // null = unknown
 }
 
 func describeUnreferenced(count *wire.UnreferencedObjects) string {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -23,8 +23,8 @@ func (*tierStatusCmd) Help() string {
 }
 
 type tierStatusView struct {
-	Store  *schema.ObjectStore `json:"store"` // null without the permission read_servers
-	Topics schema.TieredTopics `json:"topics"`
+	Store  *apijson.ObjectStore `json:"store"` // null without the permission read_servers
+	Topics apijson.TieredTopics `json:"topics"`
 }
 
 // Run prints what is known, and fails if the metadata leader or a primary is unavailable.
@@ -53,7 +53,7 @@ func (c *tierStatusCmd) print(inv *invocation, store *wire.ObjectStoreStatus, to
 	}
 	switch {
 	case inv.out.JSON:
-		inv.out.Document(tierStatusView{(*schema.ObjectStore)(store), schema.TieredTopicsOf(&wire.TieredTopics{Topics: topics})})
+		inv.out.Document(tierStatusView{(*apijson.ObjectStore)(store), apijson.TieredTopicsOf(&wire.TieredTopics{Topics: topics})})
 	case c.Topic.text == "":
 		inv.out.Sheet(tieredTopicSheet(topics))
 	case topics[0].Enabled || topics[0].Objects > 0:

@@ -10,7 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/group"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
@@ -222,7 +222,7 @@ func TestSumVerifications(t *testing.T) {
 func TestUnavailableTieredPartitionIsNotEmpty(t *testing.T) {
 	t.Parallel()
 	sent := &wire.TieredTopic{PartitionsCount: 2, Unavailable: 1, Partitions: []wire.TieredPartition{{Known: true}, {ID: 1}}}
-	topic := schema.TieredTopicOf(sent).Reply().(*wire.TieredTopic)
+	topic := apijson.TieredTopicOf(sent).Reply().(*wire.TieredTopic)
 	rows := tieredPartitionSheet(topic).Rows
 	if slices.Contains(rows[0], "unknown") || !slices.Equal(slices.Compact(rows[1]), []string{"1", "unknown"}) {
 		t.Errorf("partitions: %q", rows)

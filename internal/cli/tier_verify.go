@@ -9,7 +9,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -34,7 +34,7 @@ func (*tierVerifyCmd) Help() string {
 type verifiedObjects struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition_id"`
-	schema.TierVerification
+	apijson.TierVerification
 }
 
 // Run verifies the partitions one after the other, which bounds the load on the store.
@@ -86,7 +86,7 @@ func (c *tierVerifyCmd) verifyTopics(inv *invocation, conn *client.Client, topic
 				}
 				return conn.VerifyTier(inv.ctx, stream, topic, partition, client.VerifyTierOptions{From: from, Deep: c.Deep})
 			})
-			results = append(results, verifiedObjects{name, partition, schema.TierVerificationOf(&sum)})
+			results = append(results, verifiedObjects{name, partition, apijson.TierVerificationOf(&sum)})
 			if errors.Is(err, wire.ErrTransientNotAccepted) && inv.ctx.Err() == nil {
 				skipped = append(skipped, fmt.Errorf("could not verify %s, partition %d: it is unavailable", name, partition))
 			} else if err != nil {

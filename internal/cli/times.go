@@ -10,7 +10,7 @@ type timeFormats struct {
 
 // timesFor gives a terminal every time in the local zone, with a label. Scripts get the unlabeled formats of Iggy's CLI.
 func timesFor(program string, terminal bool) timeFormats {
-	if terminal && program != referenceName {
+	if terminal && program != iggyName {
 		return timeFormats{utc: units.TimeZoned, local: units.TimeZoned, localMicros: units.TimeZonedMicros}
 	}
 	return timeFormats{utc: units.TimeUTC, local: units.TimeLocal, localMicros: units.TimeLocalMicros, utcLabel: " (UTC)"}

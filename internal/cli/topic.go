@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
@@ -287,7 +287,7 @@ func (c *topicUpdateCmd) checkName() error {
 }
 
 // changes describes what an update has changed.
-func (inv *invocation) changes(was, is *wire.TopicDetails, configs []schema.KafkaConfig) string {
+func (inv *invocation) changes(was, is *wire.TopicDetails, configs []apijson.KafkaConfig) string {
 	var list []string
 	if len(configs) > 0 {
 		list = append(list, configChangeText(configs))
@@ -306,7 +306,7 @@ func (inv *invocation) changes(was, is *wire.TopicDetails, configs []schema.Kafk
 		}
 	}
 	for _, o := range is.Options {
-		listed := slices.ContainsFunc(configs, func(c schema.KafkaConfig) bool { return c.Name == o.Key })
+		listed := slices.ContainsFunc(configs, func(c apijson.KafkaConfig) bool { return c.Name == o.Key })
 		textual := metadata.IsSetting(o.Key) || o.Key == metadata.OptKafkaName
 		if old, _ := was.Options.Get(o.Key); !listed && textual && string(old.Data) != string(o.Value.Data) {
 			list = append(list, fmt.Sprintf("%s is %s now", o.Key, o.Value.Data))
@@ -337,7 +337,7 @@ func (c *topicUpdateCmd) checkExpiryFlags() error {
 
 // Run changes the topic; server_default keeps what is set.
 func (c *topicUpdateCmd) Run(inv *invocation) error {
-	released := inv.Name == referenceName
+	released := inv.Name == iggyName
 	if err := cmp.Or(c.checkExpiryFlags(), c.checkStrayValue(c.Name), c.addTiering(&c.Set)); err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/ops/spec"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
@@ -29,11 +29,11 @@ type topicAlterConfigCmd struct {
 }
 
 type alteredView struct {
-	Name    string               `json:"name"`
-	DryRun  bool                 `json:"dry_run"`
-	Configs []schema.KafkaConfig `json:"configs"` // those that were named, as they are now; empty after a dry run
+	Name    string                `json:"name"`
+	DryRun  bool                  `json:"dry_run"`
+	Configs []apijson.KafkaConfig `json:"configs"` // those that were named, as they are now; empty after a dry run
 	// Deletion is absent if the changes cannot delete records, or the server cannot tell.
-	Deletion *schema.Deletion `json:"deletion,omitempty"`
+	Deletion *apijson.Deletion `json:"deletion,omitempty"`
 }
 
 // Run changes the configs, all or none.
@@ -92,13 +92,13 @@ func (c *topicAlterConfigCmd) changes() (changes []wire.ConfigChange, _ error) {
 }
 
 // changedConfigs returns the configs of t that changes name.
-func changedConfigs(t *wire.KafkaTopic, changes []wire.ConfigChange) []schema.KafkaConfig {
-	return slices.DeleteFunc(schema.KafkaConfigsOf(t), func(c schema.KafkaConfig) bool {
+func changedConfigs(t *wire.KafkaTopic, changes []wire.ConfigChange) []apijson.KafkaConfig {
+	return slices.DeleteFunc(apijson.KafkaConfigsOf(t), func(c apijson.KafkaConfig) bool {
 		return !slices.ContainsFunc(changes, func(change wire.ConfigChange) bool { return change.Name == c.Name })
 	})
 }
 
-func configChangeText(configs []schema.KafkaConfig) string {
+func configChangeText(configs []apijson.KafkaConfig) string {
 	texts := make([]string, len(configs))
 	for i, c := range configs {
 		texts[i] = fmt.Sprintf("%s is %s now", c.Name, cmp.Or(configText(c), "empty"))
@@ -107,7 +107,7 @@ func configChangeText(configs []schema.KafkaConfig) string {
 }
 
 // warnOfIdleConfigs warns of configs that were set, but have no effect.
-func (inv *invocation) warnOfIdleConfigs(configs []schema.KafkaConfig) {
+func (inv *invocation) warnOfIdleConfigs(configs []apijson.KafkaConfig) {
 	for _, c := range configs {
 		if !c.Effective && c.Source != "default" {
 			inv.warn("%s: %s", c.Name, c.Description)
@@ -116,7 +116,7 @@ func (inv *invocation) warnOfIdleConfigs(configs []schema.KafkaConfig) {
 }
 
 // applyConfigs applies or checks the Kafka configs of --set and --reset for a topic of a stream, and returns those that have changed.
-func (inv *invocation) applyConfigs(stream, topic string, changes []wire.ConfigChange, dryRun bool) ([]schema.KafkaConfig, error) {
+func (inv *invocation) applyConfigs(stream, topic string, changes []wire.ConfigChange, dryRun bool) ([]apijson.KafkaConfig, error) {
 	if len(changes) == 0 {
 		return nil, nil
 	}
@@ -203,7 +203,7 @@ func (c *topicCreateCmd) createOne(inv *invocation, conn *client.Client, q wire.
 		if err := inv.checkExistingDurability(t, q); err != nil {
 			return err
 		}
-		inv.out.Done(createdView{KafkaTopic: schema.KafkaTopicOf(t)}, "Topic %s already exists", q.Name)
+		inv.out.Done(createdView{KafkaTopic: apijson.KafkaTopicOf(t)}, "Topic %s already exists", q.Name)
 		return nil
 	case err != nil:
 		return inv.kafkaTopicFailed(explainFactor(inv.ctx, conn, err), "create", q.Name)
@@ -214,7 +214,7 @@ func (c *topicCreateCmd) createOne(inv *invocation, conn *client.Client, q wire.
 	}
 	inv.warnOfIdleConfigs(changedConfigs(t, q.Configs))
 	inv.warnOfFactor(q.Name, t.ReplicationFactor)
-	inv.out.Done(createdView{schema.KafkaTopicOf(t), !c.DryRun}, "%s topic %s (%s, %s)",
+	inv.out.Done(createdView{apijson.KafkaTopicOf(t), !c.DryRun}, "%s topic %s (%s, %s)",
 		verb, q.Name, plural(t.PartitionsCount, "partition"), plural(t.ReplicationFactor, "replica"))
 	return nil
 }
@@ -237,7 +237,7 @@ func (inv *invocation) checkExistingDurability(t *wire.KafkaTopic, q wire.Config
 }
 
 type createdView struct {
-	schema.KafkaTopic
+	apijson.KafkaTopic
 
 	Created bool `json:"created"`
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -35,7 +35,7 @@ func (c *topicDescribeCmd) describe(inv *invocation, name string) error {
 	if err != nil {
 		return inv.kafkaTopicFailed(err, "describe", name)
 	}
-	v := schema.KafkaTopicDetailsOf(t)
+	v := apijson.KafkaTopicDetailsOf(t)
 	rows := [][]string{
 		{"Name", v.Name}, {"Topic ID", v.ID}, {"Partitions", fmt.Sprint(v.PartitionsCount)}, {"Replicas", fmt.Sprint(v.ReplicationFactor)},
 		{"Iggy name", v.Stream + "/" + v.Topic},
@@ -45,7 +45,7 @@ func (c *topicDescribeCmd) describe(inv *invocation, name string) error {
 	} else if t.Mirror != "" {
 		rows = append(rows, []string{"Mirror", fmt.Sprintf("%s (%s, read-only)", t.Mirror, t.MirrorState)})
 	}
-	if inv.out.Terse && !inv.out.JSON && !slices.ContainsFunc(v.Partitions, func(p schema.KafkaPartition) bool { return p.Start == nil }) {
+	if inv.out.Terse && !inv.out.JSON && !slices.ContainsFunc(v.Partitions, func(p apijson.KafkaPartition) bool { return p.Start == nil }) {
 		rows = append(rows, inv.storageRows(argsOf(t))...)
 	}
 	inv.out.Details("Property", "Value", rows, v)
@@ -68,7 +68,7 @@ func (inv *invocation) storageRows(topic topicArgs) (rows [][]string) {
 	return rows
 }
 
-func configSheet(configs []schema.KafkaConfig, all bool) output.Sheet {
+func configSheet(configs []apijson.KafkaConfig, all bool) output.Sheet {
 	s := output.Sheet{Header: []string{"Config", "Value", "Source"}}
 	if all {
 		s.Header = append(s.Header, "Description")
@@ -85,7 +85,7 @@ func configSheet(configs []schema.KafkaConfig, all bool) output.Sheet {
 }
 
 // configText is the value of a config, with what it means for a size or a duration.
-func configText(c schema.KafkaConfig) string {
+func configText(c apijson.KafkaConfig) string {
 	n, err := strconv.ParseInt(c.Value, 10, 64)
 	switch {
 	case !c.Effective:
@@ -105,7 +105,7 @@ func configText(c schema.KafkaConfig) string {
 	return c.Value
 }
 
-func kafkaPartitionSheet(partitions []schema.KafkaPartition) output.Sheet {
+func kafkaPartitionSheet(partitions []apijson.KafkaPartition) output.Sheet {
 	s := output.Sheet{
 		Header: []string{"Partition", "Leader", "Replicas", "In sync", "Start offset", "End offset", "Size", "On disk"},
 		None:   "The topic has no partitions.",
@@ -146,7 +146,7 @@ func (v *topicDetailsView) addKafkaView(ctx context.Context, conn *client.Client
 	rows := [][]string{{"Kafka name", t.Name}}
 	v.KafkaName, v.KafkaConfigs = t.Name, map[string]string{}
 	shownAbove := []string{wire.OptCleanupPolicy, wire.OptCompressionType, "retention.ms"}
-	for _, c := range schema.KafkaConfigsOf(t) {
+	for _, c := range apijson.KafkaConfigsOf(t) {
 		if c.Source == "default" {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -37,7 +37,7 @@ func (inv *invocation) listKafkaTopics(names pattern, list bool) error {
 	}
 	topics = slices.DeleteFunc(topics, func(t wire.KafkaTopic) bool { return !names.matches(t.Name) })
 	sheet := output.Sheet{
-		Header: []string{"Name", "Partitions", "Replicas"}, Doc: schema.KafkaTopicsOf(&wire.KafkaTopics{Topics: topics}), List: list,
+		Header: []string{"Name", "Partitions", "Replicas"}, Doc: apijson.KafkaTopicsOf(&wire.KafkaTopics{Topics: topics}), List: list,
 	}
 	if inv.out.Terse && names.given() {
 		sheet.None = "No topic's whole name matches. Write .* for any text."

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
 )
 
@@ -43,7 +43,7 @@ func (f encodingFlags) newEncoder(inv *invocation) (e recordEncoder, err error) 
 	return e, err
 }
 
-func newFieldEncoder(inv *invocation, registry *schemaregistry.Registry, field string, flag *string, message string) (fieldEncoder, error) {
+func newFieldEncoder(inv *invocation, registry *registryclient.Client, field string, flag *string, message string) (fieldEncoder, error) {
 	if flag == nil {
 		return nil, nil
 	}

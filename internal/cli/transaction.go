@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -96,7 +96,7 @@ func (c *transactionListCmd) Run(inv *invocation) error {
 	}
 	sheet := output.Sheet{
 		Header: []string{"Transactional ID", "State", "Age", "Timeout", "Partitions", "User", "Producer ID"},
-		Doc:    schema.TransactionListOf(list), List: c.list(),
+		Doc:    apijson.TransactionListOf(list), List: c.list(),
 	}
 	for _, t := range list.Transactions {
 		sheet.Rows = append(sheet.Rows, []string{
@@ -163,7 +163,7 @@ func (c *transactionGetCmd) Run(inv *invocation) error {
 		{"Timeout", units.Duration(t.Timeout)},
 		{"Coordinator", t.Coordinator},
 		{"Partitions", partitions},
-	}, schema.TransactionDetailsOf(t))
+	}, apijson.TransactionDetailsOf(t))
 	sheet := output.Sheet{Header: []string{"Stream", "Topic", "Partition", "First Offset", "Log End", "Blocked Offsets"}}
 	for i := range t.Partitions {
 		sheet.Rows = append(sheet.Rows, transactionPartitionRow(&t.Partitions[i]))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -36,7 +36,7 @@ func (c *transactionBlockedCmd) Run(inv *invocation) error {
 	}
 	sheet := output.Sheet{
 		Header: []string{"Stream", "Topic", "Partition", "Stable Offset", "Log End", "Blocked Offsets", "Age", "Transactional ID", "Producer ID"},
-		Doc:    schema.BlockedPartitionsOf(blocked), List: c.list(),
+		Doc:    apijson.BlockedPartitionsOf(blocked), List: c.list(),
 	}
 	for _, p := range blocked.Partitions {
 		id := cmp.Or(idText(p.TransactionalID), "("+withoutID(&p)+")")

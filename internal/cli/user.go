@@ -299,7 +299,7 @@ func (c *userPasswordCmd) Run(inv *invocation) error {
 			return failed(err, "read the current password")
 		}
 	}
-	if c.New == "" && interactive(inv.Stdin) && inv.Name != referenceName && c.Reset {
+	if c.New == "" && interactive(inv.Stdin) && inv.Name != iggyName && c.Reset {
 		if c.New, err = inv.newPassword(c.User.text); err != nil {
 			return err
 		}

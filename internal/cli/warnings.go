@@ -18,7 +18,7 @@ import (
 
 // warn says on standard error how input was read that may have been meant differently. The modes for scripts print no warnings.
 func (inv *invocation) warn(format string, args ...any) {
-	if inv.Name != referenceName && !inv.globals.JSON && !inv.globals.Quiet {
+	if inv.Name != iggyName && !inv.globals.JSON && !inv.globals.Quiet {
 		inv.warnAlways(format, args...)
 	}
 }

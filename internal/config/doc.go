@@ -1,9 +1,9 @@
 // Package config builds the configuration of a node: embedded defaults, then a
 // TOML file, then WHIPPET_* and IGGY_* variables, then what the command line set. Later wins.
 //
-// Keys keep the names of the reference's configuration, in its newer layout
+// Keys keep the names of Iggy's configuration, in its newer layout
 // (`path`, `[logging]`, …); the older `[system.*]` names are accepted. Keys of
-// the reference's own engine that mean nothing here are accepted and reported
+// Iggy's own engine that mean nothing here are accepted and reported
 // once; keys that were removed refuse the start with a hint; unknown keys are
 // reported with their line and the nearest known name.
 //

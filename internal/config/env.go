@@ -16,7 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
-// Variables begin with the reference's prefix, or with ours, which wins. From here on all have the reference's.
+// Variables begin with Iggy's prefix, or with ours, which wins. From here on all have Iggy's.
 const theirs, ours = "IGGY_", "WHIPPET_"
 
 // OwnName returns the name of a variable with the prefix WHIPPET_ in place of IGGY_.
@@ -43,7 +43,7 @@ func Configures(variable string) bool {
 	})
 }
 
-// fold gives the variables by their names with the reference's prefix, and remembers how they were spelled. It sets OpenTelemetry's aside.
+// fold gives the variables by their names with Iggy's prefix, and remembers how they were spelled. It sets OpenTelemetry's aside.
 func (l *loader) fold(given map[string]string) map[string]string {
 	l.otel = maps.Clone(given)
 	maps.DeleteFunc(l.otel, func(name, _ string) bool { return !strings.HasPrefix(name, otelPrefix) })

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// inert are keys of the reference's own engine, with the values that they have in its configuration files: those are
+// inert are keys of Iggy's own engine, with the values that they have in its configuration files: those are
 // accepted in silence. Others are accepted, too, but told of, since nothing comes of them.
 var inert = map[string][]string{
 	"memory_pool.enabled": {"true"}, "memory_pool.size": {"4 GiB"}, "memory_pool.bucket_capacity": {"8192"},
@@ -56,7 +56,7 @@ var unsupported = map[string]string{
 // mustBeFalse are inert keys whose true would promise what does not happen.
 var mustBeFalse = []string{"system.segment.archive_expired", "system.recovery.recreate_missing_state"}
 
-// inertValues are those of an inert key in the reference's files. Most of its keys stood below system once.
+// inertValues are those of an inert key in Iggy's files. Most of its keys stood below system once.
 func inertValues(path string) (values []string, ok bool) {
 	if values, ok = inert[path]; !ok {
 		values, ok = inert[strings.TrimPrefix(path, "system.")]

@@ -181,7 +181,7 @@ type loader struct {
 	problems []*Problem
 	values   int               // the first so many problems are of single values, the rest of how values relate
 	defaults map[string]any    // merged, after the built-in layer
-	spelled  map[string]string // the names of variables as they were given, by those with the reference's prefix
+	spelled  map[string]string // the names of variables as they were given, by those with Iggy's prefix
 	otel     map[string]string // OpenTelemetry's standard variables
 	inert    []string          // paths of values that have no effect
 

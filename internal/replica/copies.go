@@ -117,7 +117,7 @@ func (g *Group) confirmCopy(reports ...side.Message) {
 			g.waitingReports = append(slices.DeleteFunc(g.waitingReports, func(old side.Message) bool { return old.To == m.To }), m)
 		}
 	default:
-		g.toKeeper(keeperTask{g: g, flush: true, appended: g.log.Appended(), reports: reports})
+		g.startTask(groupTask{g: g, flush: true, appended: g.log.Appended(), reports: reports})
 	}
 }
 

@@ -10,7 +10,7 @@
 // (Group.TrySubmitInline). Everything a group owns (its raft node, its waiters, its Machine's admission state) belongs to the goroutine
 // that runs the shard; other goroutines post to the inbox or read the atomics behind Group.Status. Besides the shards there are two log
 // writers (which flush, for the metadata and for the partitions), one writer of terms and votes, one of suspicions, one that has the
-// system begin to write to the device, a keeper (checkpoints, background flushes) and a reaper (deletion of segments). Open starts these; a
+// system begin to write to the device, a checkpointer (checkpoints, background flushes) and a reaper (deletion of segments). Open starts these; a
 // copy or a repair has a goroutine while it lasts. All have ended when Close returns.
 //
 // Links and replies keep goroutines of their own, so that a slow disk cannot delay the heartbeats of other shards. Entries are sent at

@@ -82,7 +82,7 @@ func (g *Group) switchDurability() {
 		g.storeMark(markStored)
 	case !g.keeping:
 		g.beginSwitch()
-		g.toKeeper(keeperTask{g: g, flush: true, endsCaching: true, appended: g.log.Appended()})
+		g.startTask(groupTask{g: g, flush: true, endsCaching: true, appended: g.log.Appended()})
 	}
 }
 
@@ -111,7 +111,7 @@ func (g *Group) endSwitch(mark uint32, err error) {
 	g.switching = false
 	if err != nil {
 		g.switchAt = g.shard.lastTick + switchRetry
-		g.host.keeper.failures.Log(g.logger().Warn, "failed to change the durability of a replica; it flushes each write meanwhile", "error", err)
+		g.host.checkpointer.failures.Log(g.logger().Warn, "failed to change the durability of a replica; it flushes each write meanwhile", "error", err)
 		return
 	}
 	g.mark.Store(mark)

@@ -15,7 +15,7 @@ func (g *Group) SaveHint() {
 		case g.applied.Load() != g.checkpoint: // a hint that is ahead of the checkpoint is not loaded
 			g.keep(true)
 		default:
-			g.toKeeper(keeperTask{g: g, hint: g.prepareHint()})
+			g.startTask(groupTask{g: g, hint: g.prepareHint()})
 		}
 	})
 }
@@ -33,6 +33,6 @@ func (g *Group) writeHint(save func() error) {
 		return
 	}
 	if err := save(); err != nil {
-		g.host.keeper.failures.Log(g.logger().Info, "could not save the time index; it will be saved later or rebuilt", "error", err)
+		g.host.checkpointer.failures.Log(g.logger().Info, "could not save the time index; it will be saved later or rebuilt", "error", err)
 	}
 }

@@ -43,10 +43,10 @@ type Host struct {
 	writers    [2]*writer // of the metadata, and of the partitions
 	suspicions *backlog[suspicionNote]
 
-	truncations *loglimit.Limit // a power failure affects all groups
-	stalls      *loglimit.Limit // and so does a full disk
-	keeper      *keeper
-	reaper      *keeper
+	truncations  *loglimit.Limit // a power failure affects all groups
+	stalls       *loglimit.Limit // and so does a full disk
+	checkpointer *taskRunner
+	reaper       *taskRunner
 
 	// Snapshot transfers and repairs: what runs outside the shards ends with life and is waited for by serving.
 	snapshots *snapshot.Service
@@ -63,7 +63,7 @@ type Host struct {
 	verifySlots chan struct{} // these two limit the scrubs that precede demotions
 	verifyRate  *pace.Pacer
 
-	stop    chan struct{}  // ends writers, votes writer and keeper, after the shards
+	stop    chan struct{}  // ends writers, votes writer and checkpointer, after the shards
 	workers sync.WaitGroup // of these
 
 	mu     sync.RWMutex
@@ -136,7 +136,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	h.suspicions = newBacklog[suspicionNote]()
 	h.stalls = loglimit.New(5, time.Minute)
 	h.truncations = loglimit.New(5, time.Minute)
-	h.keeper, h.reaper = newKeeper(h), newKeeper(h)
+	h.checkpointer, h.reaper = newTaskRunner(h), newTaskRunner(h)
 	h.writers = [...]*writer{newWriter(h, 0), newWriter(h, 1)}
 	for i := range h.cfg.Shards + 1 {
 		h.shards = append(h.shards, newShard(h, i))
@@ -163,7 +163,7 @@ func (h *Host) start() {
 		h.workers.Go(func() { j.due.work(h.stop, j.maintain) })
 	}
 	h.workers.Go(func() { h.votes.turns.work(h.stop, h.votes.run) })
-	h.workers.Go(func() { h.keeper.tasks.work(h.stop, h.keeper.run) })
+	h.workers.Go(func() { h.checkpointer.tasks.work(h.stop, h.checkpointer.run) })
 	h.workers.Go(func() { h.reaper.tasks.work(h.stop, h.reaper.run) })
 	h.workers.Go(func() { h.suspicions.work(h.stop, h.storeSuspicions) })
 }
@@ -443,7 +443,7 @@ func (h *Host) manualWorkers() []Worker {
 				}
 			})
 		}},
-		Worker{Name: "keeper", Run: func() bool { return drain(h.keeper.tasks, h.keeper.run) }},
+		Worker{Name: "checkpointer", Run: func() bool { return drain(h.checkpointer.tasks, h.checkpointer.run) }},
 		Worker{Name: "reaper", Run: func() bool { return drain(h.reaper.tasks, h.reaper.run) }},
 	)
 }

@@ -64,7 +64,7 @@ func (g *Group) adopt(l loaded) error {
 	g.applied.Store(applied)
 	g.last.Store(l.log.LastIndex())
 	// Nothing that was known of the files before these may stay. What is sealed behind the checkpoint needs another one.
-	g.keeperState = keeperState{checkpoint: l.index, sealed: min(l.log.LastSealed(), l.index)}
+	g.taskState = taskState{checkpoint: l.index, sealed: min(l.log.LastSealed(), l.index)}
 	g.opened = l.log.LastIndex()
 	if g.host.dir.Suspects.ClearTorn(g.cfg.ID) {
 		g.host.suspicions.put(suspicionNote{})

@@ -76,7 +76,7 @@ func (h *Host) openGroups() (groups []*Group, complete bool) {
 	return groups, true
 }
 
-// flushForWaiters starts a flush if somebody waits for one. A busy keeper calls it again when its task is done.
+// flushForWaiters starts a flush if somebody waits for one. A busy checkpointer calls it again when its task is done.
 func (g *Group) flushForWaiters() {
 	switch {
 	case len(g.flushWaiters) == 0 || g.keeping:
@@ -84,7 +84,7 @@ func (g *Group) flushForWaiters() {
 		answer(g.flushWaiters, errLogUnavailable)
 		g.flushWaiters = nil
 	default:
-		g.toKeeper(keeperTask{g: g, flush: true, appended: g.log.Appended()})
+		g.startTask(groupTask{g: g, flush: true, appended: g.log.Appended()})
 	}
 }
 

@@ -53,7 +53,7 @@ func (h *Host) servedLog(id GroupID) (_ *segment.Log, dir string) {
 	return nil, ""
 }
 
-// prepareOffer has the keeper load a checkpoint to be offered. Raft asks again with every heartbeat, so it may give up at any step.
+// prepareOffer has the checkpointer load a checkpoint to be offered. Raft asks again with every heartbeat, so it may give up at any step.
 func (g *Group) prepareOffer() {
 	if g.sender.Preparing() || g.keeping || g.closing() {
 		return
@@ -71,11 +71,11 @@ func (g *Group) prepareOffer() {
 	})
 	g.reap() // what the previous offer has pinned
 	if o := g.sender.Prepare(g.log, move); o != nil {
-		g.toKeeper(keeperTask{g: g, offer: o})
+		g.startTask(groupTask{g: g, offer: o})
 	}
 }
 
-// publishOffer takes an offer back from the keeper.
+// publishOffer takes an offer back from the checkpointer.
 func (g *Group) publishOffer(o *snapshot.Offer, err error) {
 	if err == nil && !g.leadsRaft() {
 		err = ErrNotLeader
@@ -177,7 +177,7 @@ func (g *Group) logCovers(index, term uint64) bool {
 	return err == nil && found == term && index <= g.log.LastIndex()
 }
 
-// quiescent reports whether nothing is in flight between raft, the log and the keeper, except writes that wait for disk space.
+// quiescent reports whether nothing is in flight between raft, the log and the checkpointer, except writes that wait for disk space.
 func (g *Group) quiescent() bool {
 	return g.phase == phaseReplicating && !g.keeping && !g.reaping && !g.sender.Preparing() && g.started == 0 && !g.voting() &&
 		!g.rn.HasReady() && !slices.ContainsFunc(g.shard.writes, func(w storageWork) bool { return w.g == g })

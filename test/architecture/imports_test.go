@@ -25,6 +25,7 @@ var layers = [][]string{
 	{"ops"},
 	{"server"},
 	{"gateway"},
+	{"clients"},
 	{"node/machine"},
 	{"node/registry"},
 	{"node/admin"},
@@ -53,7 +54,7 @@ type rule struct {
 }
 
 var (
-	gateways      = []string{"gateway/tcp", "gateway/kafka", "gateway/http", "gateway/registry"}
+	gateways      = []string{"gateway/tcp", "gateway/kafka", "gateway/http", "gateway/registryapi"}
 	stateMachines = []string{"state/metadata", "state/partition", "state/coordinator"}
 )
 
@@ -76,10 +77,10 @@ var rules = []rule{
 	{from: []string{"storage/record"}, only: []string{"wire", "protocol/compressed", "protocol/txn"}, reason: "a format needs no file system"},
 	{from: []string{"client"}, only: []string{"wire", "base/dial", "base/textfile", "base/units", "protocol/carrier", "protocol/command",
 		"protocol/compressed", "protocol/deadletter", "protocol/kafkarecord", "protocol/keyhash"}, reason: smallClient},
-	{from: []string{"protocol/carrier"}, only: []string{"wire", "base/dial", "base/httpclient", "base/textfile", "protocol/schema",
+	{from: []string{"protocol/carrier"}, only: []string{"wire", "base/dial", "base/httpclient", "base/textfile", "protocol/apijson",
 		"protocol/command"}, reason: smallClient},
 	{from: []string{"protocol/compressed"}, only: []string{"wire", "base/bubble"}, reason: smallClient},
-	{from: []string{"protocol/schema"}, only: []string{"wire", "protocol/kafkarecord"}, reason: smallClient},
+	{from: []string{"protocol/apijson"}, only: []string{"wire", "protocol/kafkarecord"}, reason: smallClient},
 }
 
 const smallClient = "every program that uses the Go client compiles this"

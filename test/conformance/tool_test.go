@@ -10,7 +10,7 @@ import (
 
 // Tool is a client of one kind, connected. It is used by one goroutine at a time.
 type Tool interface {
-	// Do carries out a command of the protocol, whose name is that of the reference in snake case, and reads the result into
+	// Do carries out a command of the protocol, by Iggy's name for it in snake case, and reads the result into
 	// reply unless that is nil. What does not exist leaves a pointer nil. An error of the server has its wire.ErrorCode in the
 	// chain; what this kind of client cannot do at all is [Unsupported].
 	Do(ctx context.Context, command string, args Args, reply any) error

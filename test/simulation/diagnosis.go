@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
@@ -30,7 +30,7 @@ func addDiagnosis(p *Plan) {
 
 // checkVerdict reports whether the cluster is healthy, on which the released fields and the diagnosis must agree.
 func (w *world) checkVerdict(info *wire.ClusterInfo) (healthy bool) {
-	healthy = schema.ClusterHealthOf(info).Healthy
+	healthy = apijson.ClusterHealthOf(info).Healthy
 	if healthy == slices.ContainsFunc(info.Health.Diagnosis, func(d wire.Diagnosis) bool { return d.Failure }) {
 		w.fail(model.Diagnosis, "healthy is %v, but the diagnosis is %+v", healthy, info.Health.Diagnosis)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -50,7 +50,7 @@ func abandonTransaction(s *scene) {
 	reads := need{kind: needsRead, topic: incidentTopic}
 	cause := s.diagnose(silenceLimit, func(f finding) bool { return f.names(reads) })
 	output := s.follow(cause, "transaction blocked", func(args []string) []string { return append(args, "--json") })
-	var blocked schema.BlockedPartitions
+	var blocked apijson.BlockedPartitions
 	err = json.Unmarshal([]byte(output), &blocked)
 	if err != nil || len(blocked.Partitions) != 1 || blocked.Partitions[0].TransactionalID == nil {
 		s.fail(model.AdviceWorks, "`transaction blocked` does not name the transaction: %s", output)

@@ -20,7 +20,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
-// Cost of a new hash: the defaults of the library that the released server uses, so that hashes can be moved.
+// Cost of a new hash: the defaults of the library that Iggy's server uses, so that hashes can be moved.
 const (
 	memoryKiB  = 19456
 	passes     = 2

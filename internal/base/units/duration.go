@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Lengths of the calendar units that the reference uses: a year of 365.25 days, a month of a twelfth of it.
+// Lengths of the calendar units that Iggy uses: a year of 365.25 days, a month of a twelfth of it.
 const (
 	secondsPerYear  = 31_557_600
 	secondsPerMonth = 2_630_016

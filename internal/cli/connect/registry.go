@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -29,7 +29,7 @@ const registryAdvice = "Name the registry with --schema-registry-url, and its lo
 
 // DialRegistry returns a client of the cluster's built-in schema registry, with the user and the TLS settings of Dial. It looks only on
 // the hosts that the user has named. The caller closes the client.
-func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout time.Duration) (*schemaregistry.Registry, error) {
+func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout time.Duration) (*registryclient.Client, error) {
 	listener, err := url.Parse(info.SchemaRegistry)
 	if err != nil || listener.Port() == "" {
 		return nil, errNoRegistry
@@ -60,7 +60,7 @@ func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout
 				return p.registryWithProvider(cfg, dial)
 			}
 			if err == nil || open {
-				return schemaregistry.NewWithDialer(cfg, dial)
+				return registryclient.NewWithDialer(cfg, dial)
 			}
 		}
 		problems = append(problems, fmt.Sprintf("%s: %v", at, err))
@@ -71,8 +71,8 @@ func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-func (p *Plan) registryWithProvider(cfg config.SchemaRegistry, dial dialFunc) (*schemaregistry.Registry, error) {
-	registry, err := schemaregistry.NewWithDialer(cfg, dial)
+func (p *Plan) registryWithProvider(cfg config.SchemaRegistry, dial dialFunc) (*registryclient.Client, error) {
+	registry, err := registryclient.NewWithDialer(cfg, dial)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func probeRegistry(ctx context.Context, transport http.RoundTripper, base, clust
 		return false, err
 	}
 	_ = response.Body.Close() // only the header matters
-	if response.Header.Get(schemaregistry.ClusterHeader) != cluster {
+	if response.Header.Get(registryclient.ClusterHeader) != cluster {
 		return false, fmt.Errorf("it does not belong to the cluster %s", cluster)
 	}
 	return response.StatusCode == http.StatusOK, nil

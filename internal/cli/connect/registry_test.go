@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -37,7 +37,7 @@ func TestWhichRegistryGetsTheLogin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var sent atomic.Bool
 			server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				w.Header().Set(schemaregistry.ClusterHeader, cmp.Or(c.cluster, "ours"))
+				w.Header().Set(registryclient.ClusterHeader, cmp.Or(c.cluster, "ours"))
 				if _, password, _ := r.BasicAuth(); password == "secret" {
 					sent.Store(true)
 				} else if !c.open {

@@ -1,4 +1,4 @@
-// Package secrets keeps tokens of the command line between its runs, under the names that the reference's tool uses in
+// Package secrets keeps tokens of the command line between its runs, under the names that Iggy's CLI uses in
 // a keyring: a service and an account.
 //
 // Where there is no keyring they are kept in one file of mode 0600 beside the contexts. The file is

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -54,12 +54,12 @@ func (c *call) accessPage() wire.AccessPage {
 
 func listACLs(c *call) error {
 	q := &wire.ListACLs{Filter: c.aclFilter("search", "after", "limit"), Page: c.accessPage()}
-	return answerAccess(c, q, func(l *wire.ACLs) (any, wire.Refusal) { return schema.ACLListOf(l), l.Refusal })
+	return answerAccess(c, q, func(l *wire.ACLs) (any, wire.Refusal) { return apijson.ACLListOf(l), l.Refusal })
 }
 
 func createACLs(c *call) error {
 	var b struct {
-		ACLs    []schema.ACL
+		ACLs    []apijson.ACL
 		DryRun  bool `json:"dry_run"`
 		Lenient bool
 	}
@@ -105,5 +105,5 @@ func checkAccess(c *call) error {
 		User: c.required("user"), Host: c.values.Get("host"), Operation: c.required("operation"),
 		ResourceType: c.required("resource_type"), Name: c.values.Get("name"), Groups: strings.Join(groups, "\n"),
 	}
-	return answerAccess(c, q, func(d *wire.AccessDecision) (any, wire.Refusal) { return schema.AccessDecisionOf(d), d.Refusal })
+	return answerAccess(c, q, func(d *wire.AccessDecision) (any, wire.Refusal) { return apijson.AccessDecisionOf(d), d.Refusal })
 }

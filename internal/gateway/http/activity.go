@@ -5,7 +5,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -67,8 +67,8 @@ type topicActivity struct {
 	Primaries []int         `json:"primaries"`
 	Figures   *topicFigures `json:"figures"`
 
-	Mirror *schema.TopicMirror `json:"mirror,omitempty"`
-	Policy *topicPolicy        `json:"policy,omitempty"`
+	Mirror *apijson.TopicMirror `json:"mirror,omitempty"`
+	Policy *topicPolicy         `json:"policy,omitempty"`
 	// Pin is for requests by id, and KafkaPin for those by the Kafka name.
 	Pin      string `json:"pin,omitempty"`
 	KafkaPin string `json:"kafka_pin,omitempty"`
@@ -103,7 +103,7 @@ func (c *call) viewTopicActivity(a *wire.TopicActivities, pin func(wire.Object) 
 		return streamActivity{s.ID, s.Name, each(s.Topics, func(t *wire.TopicActivity) topicActivity {
 			primaries := each(t.Primaries, func(node *uint32) int { return int(int32(*node)) }) // NoNode is -1
 			v := topicActivity{ID: t.ID, Name: t.Name, KafkaName: c.g.cfg.Broker.KafkaName(s.ID, t.ID), Primaries: primaries}
-			v.Mirror = schema.TopicMirrorOf(c.g.cfg.Admin.TopicMirror(s.ID, t.ID))
+			v.Mirror = apijson.TopicMirrorOf(c.g.cfg.Admin.TopicMirror(s.ID, t.ID))
 			v.Pin = pin(wire.Object{Kind: wire.ObjectTopic, Stream: wire.ID(s.ID), Topic: wire.ID(t.ID)}).Text()
 			v.KafkaPin = pin(wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name(v.KafkaName)}).Text()
 			if who != nil {

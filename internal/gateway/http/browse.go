@@ -9,9 +9,9 @@ import (
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -309,7 +309,7 @@ func (b *browser) examine(m *wire.MessageView) (_ browsed, ok bool) {
 	}
 	return browsed{
 		m.Offset, m.Timestamp, m.OriginTimestamp, m.ID.String(), len(m.Payload), slices.Clone(m.Payload[:min(len(m.Payload), b.preview)]),
-		schema.AppendHeaders(nil, m.HeadersBytes), slices.Clone(r.Key[:min(len(r.Key), max(b.preview, 255))]), r.Tombstone(),
+		apijson.AppendHeaders(nil, m.HeadersBytes), slices.Clone(r.Key[:min(len(r.Key), max(b.preview, 255))]), r.Tombstone(),
 		r.ListView(b.preview),
 		b.columns.Of(&r),
 	}, true

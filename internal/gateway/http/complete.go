@@ -1,8 +1,8 @@
 package http
 
 import (
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -11,27 +11,27 @@ import (
 func (c *call) complete(view any) any {
 	options := c.g.cfg.Broker.Options()
 	switch v := view.(type) {
-	case schema.Stats:
+	case apijson.Stats:
 		v.OpenFilesCount, v.OpenFilesLimit = c.g.cfg.Broker.OpenFiles()
 		return v
-	case schema.Roster:
+	case apijson.Roster:
 		v.HTTPScheme = c.g.scheme()
 		return v
-	case schema.UserDetails:
+	case apijson.UserDetails:
 		if v.ID == c.who.User {
 			v.Groups = c.who.Groups.Names()
 		}
 		return v
-	case schema.Streams:
+	case apijson.Streams:
 		for i := range v {
 			v[i].Options.Derive(options.Stream())
 		}
-	case schema.StreamDetails:
+	case apijson.StreamDetails:
 		v.Options.Derive(options.Stream())
 		deriveTopicOptions(options, wire.ID(v.ID), v.Topics)
-	case schema.Topics:
+	case apijson.Topics:
 		deriveTopicOptions(options, c.stream(), v)
-	case schema.TopicDetails:
+	case apijson.TopicDetails:
 		v.Options.Derive(options.Of(c.stream(), v.ID).Topic())
 		for i, at := range c.g.cfg.Broker.PlacementsInSync(c.stream(), v.Reply().(*wire.TopicDetails)) {
 			setPlacement(&v.Partitions[i], at)
@@ -40,7 +40,7 @@ func (c *call) complete(view any) any {
 	return view
 }
 
-func deriveTopicOptions(options metadata.OptionView, stream wire.Identifier, topics schema.Topics) {
+func deriveTopicOptions(options metadata.OptionView, stream wire.Identifier, topics apijson.Topics) {
 	for i := range topics {
 		topics[i].Options.Derive(options.Of(stream, topics[i].ID).Topic())
 	}
@@ -49,14 +49,14 @@ func deriveTopicOptions(options metadata.OptionView, stream wire.Identifier, top
 // optionCatalog describes the options of a scope.
 func optionCatalog(c *call) error {
 	q := describeOptions(c)
-	return read(func(*call) *wire.DescribeOptions { return q }, func(*wire.OptionCatalog) schema.Catalog {
+	return read(func(*call) *wire.DescribeOptions { return q }, func(*wire.OptionCatalog) apijson.Catalog {
 		return viewCatalog(c.g.cfg.Broker.Options(), q.Scope)
 	})(c)
 }
 
-func viewCatalog(options metadata.OptionView, scope wire.OptionScope) schema.Catalog {
-	return each(options.Catalog(scope), func(o *command.OptionSpec) schema.OptionSpec {
-		spec := schema.OptionSpecOf(&o.OptionSpec)
+func viewCatalog(options metadata.OptionView, scope wire.OptionScope) apijson.Catalog {
+	return each(options.Catalog(scope), func(o *command.OptionSpec) apijson.OptionSpec {
+		spec := apijson.OptionSpecOf(&o.OptionSpec)
 		spec.Updatable, spec.Resettable = o.Flags&command.OptionUpdatable != 0, o.Flags&command.OptionResettable != 0
 		spec.Secret, spec.ReadOnly = o.Flags&command.OptionSecret != 0, o.Flags&command.OptionReadOnly != 0
 		spec.Critical = o.Flags&command.OptionCritical != 0

@@ -1,7 +1,7 @@
 package http
 
 import (
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -23,7 +23,7 @@ func viewConnections(all *wire.Connections) any {
 		Connections []connection `json:"connections"`
 	}{append([]string{}, all.Unreachable...), each(all.Connections, func(c *wire.Connection) connection {
 		return connection{
-			c.Node, c.ID, c.Transport.String(), c.Address, schema.NullIfEmpty(c.User), c.KafkaClientID, c.SoftwareName, c.SoftwareVersion,
+			c.Node, c.ID, c.Transport.String(), c.Address, apijson.NullIfEmpty(c.User), c.KafkaClientID, c.SoftwareName, c.SoftwareVersion,
 			append([]string{}, c.Groups...),
 		}
 	})}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -46,7 +46,7 @@ func deferredPoll(c *call) error {
 }
 
 // fetch waits for a deferred poll, and cancels it if the client leaves or the node stops.
-func (c *call) fetch(q *command.DeferredPoll, at *schema.Context, out *broker.Fetched) error {
+func (c *call) fetch(q *command.DeferredPoll, at *apijson.Context, out *broker.Fetched) error {
 	request, err := broker.DeferredPoll(q, fromContext(at))
 	if err != nil {
 		return err
@@ -102,5 +102,5 @@ func (c *call) waitQuery(count uint32) (w command.Wait) {
 // polled answers a poll. A piece of the records may end anywhere.
 func (c *call) polled(partition uint32, current uint64, count uint32, records [][]byte, at command.Context) error {
 	p := wire.PolledMessages{PartitionID: partition, CurrentOffset: current, Count: count, Records: slices.Concat(records...)}
-	return c.raw(http.StatusOK, schema.AppendPolled(make([]byte, 0, 256+2*len(p.Records)), &p, toContext(at)))
+	return c.raw(http.StatusOK, apijson.AppendPolled(make([]byte, 0, 256+2*len(p.Records)), &p, toContext(at)))
 }

@@ -17,10 +17,10 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/httpauth"
 	"github.com/whippetmq/whippet/internal/gateway/issuer"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/gateway/sso"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
@@ -76,8 +76,8 @@ type Gateway struct {
 	server   http.Server
 	requests atomic.Uint64
 	served   sync.WaitGroup
-	history  *history                 // nil without the console
-	schemas  *schemaregistry.Registry // nil if none is configured
+	history  *history               // nil without the console
+	schemas  *registryclient.Client // nil if none is configured
 
 	unacknowledged *unacknowledged
 	ctx            context.Context // of work that outlives a request; ends in Close
@@ -93,11 +93,11 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 		return nil, err
 	}
 	if cfg.SchemaRegistry.URL != "" {
-		if g.schemas, err = schemaregistry.New(cfg.SchemaRegistry); err != nil {
+		if g.schemas, err = registryclient.New(cfg.SchemaRegistry); err != nil {
 			return nil, err
 		}
 	} else if cfg.BuiltInRegistry != nil {
-		g.schemas = schemaregistry.NewLocal(cfg.BuiltInRegistry, cfg.SchemaRegistry.Timeout)
+		g.schemas = registryclient.NewLocal(cfg.BuiltInRegistry, cfg.SchemaRegistry.Timeout)
 	}
 	g.unacknowledged = newUnacknowledged()
 	g.ctx, g.cancel = context.WithCancel(context.Background())

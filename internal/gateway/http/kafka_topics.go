@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,8 +17,8 @@ func describeKafkaTopic(c *call) *wire.GetKafkaTopics {
 	return &wire.GetKafkaTopics{Select: wire.SelectByKafkaName, Name: c.r.PathValue("name"), Configs: true, Partitions: true}
 }
 
-func viewKafkaTopic(one *wire.KafkaTopics) schema.KafkaTopicDetails {
-	return schema.KafkaTopicDetailsOf(&one.Topics[0])
+func viewKafkaTopic(one *wire.KafkaTopics) apijson.KafkaTopicDetails {
+	return apijson.KafkaTopicDetailsOf(&one.Topics[0])
 }
 
 func getKafkaConfigs(c *call) error {
@@ -32,7 +32,7 @@ func getKafkaConfigs(c *call) error {
 	case len(t.Configs) == 0: // every topic has some, so the user may only describe it
 		return wire.ErrUnauthorized
 	}
-	return c.json(schema.KafkaConfigsOf(t))
+	return c.json(apijson.KafkaConfigsOf(t))
 }
 
 // kafkaTopic answers a request for a single topic.
@@ -89,7 +89,7 @@ func createKafkaTopic(c *call) error {
 	case b.DryRun:
 		return c.empty(http.StatusNoContent)
 	}
-	return c.json(schema.KafkaTopicOf(t))
+	return c.json(apijson.KafkaTopicOf(t))
 }
 
 // countOrDefault returns 0 for the default, which Kafka's users write as -1.
@@ -122,7 +122,7 @@ func alterKafkaConfigs(c *call) error {
 	case b.DryRun:
 		return c.empty(http.StatusNoContent)
 	}
-	return c.json(schema.KafkaConfigsOf(t))
+	return c.json(apijson.KafkaConfigsOf(t))
 }
 
 func previewKafkaConfigs(c *call) error {
@@ -144,7 +144,7 @@ func previewKafkaConfigs(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.json(schema.DeletionOf(t.Deletion, units.Size))
+	return c.json(apijson.DeletionOf(t.Deletion, units.Size))
 }
 
 func deleteKafkaTopic(c *call) error {
@@ -175,11 +175,11 @@ func deleteRecords(c *call) error {
 	if err := deleted.Refusal.Err(); err != nil {
 		return err
 	}
-	return c.json(schema.LogStart{PartitionID: q.Partition, Start: deleted.Start})
+	return c.json(apijson.LogStart{PartitionID: q.Partition, Start: deleted.Start})
 }
 
 func describeNode(c *call) error {
 	name := c.r.PathValue("node")
 	return read(func(*call) *wire.GetClusterInfo { return &wire.GetClusterInfo{Node: name} },
-		func(info *wire.ClusterInfo) schema.DescribedNode { return schema.DescribedNodeOf(info, name) })(c)
+		func(info *wire.ClusterInfo) apijson.DescribedNode { return apijson.DescribedNodeOf(info, name) })(c)
 }

@@ -3,8 +3,8 @@ package http
 import (
 	"net/http"
 
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -18,14 +18,14 @@ func (c *call) required(name string) string {
 
 var listWholeGroups = read(func(*call) *wire.DescribeKafkaGroups { return &wire.DescribeKafkaGroups{} }, func(l *wire.KafkaGroups) any {
 	return struct {
-		Complete bool                `json:"complete"`
-		Groups   []schema.KafkaGroup `json:"groups"`
-	}{!l.Incomplete, each(l.Groups, schema.KafkaGroupOf)}
+		Complete bool                 `json:"complete"`
+		Groups   []apijson.KafkaGroup `json:"groups"`
+	}{!l.Incomplete, each(l.Groups, apijson.KafkaGroupOf)}
 })
 
 var describeWholeGroup = read(func(c *call) *wire.DescribeKafkaGroups {
 	return &wire.DescribeKafkaGroups{Name: c.required("name")}
-}, func(l *wire.KafkaGroups) schema.KafkaGroupDetails { return schema.KafkaGroupDetailsOf(&l.Groups[0]) })
+}, func(l *wire.KafkaGroups) apijson.KafkaGroupDetails { return apijson.KafkaGroupDetailsOf(&l.Groups[0]) })
 
 var seekTargets = map[string]wire.SeekTarget{
 	"start": wire.SeekStart, "end": wire.SeekEnd, "timestamp": wire.SeekTime, "offset": wire.SeekOffset, "shift": wire.SeekShift,
@@ -36,7 +36,7 @@ func seekWholeGroup(c *call) error {
 	var b struct {
 		To, Group string
 		Value     *int64
-		Topics    []schema.KafkaPartitions
+		Topics    []apijson.KafkaPartitions
 		Offsets   []struct {
 			Topic     string
 			Partition *uint32 `json:"partition_id"`
@@ -55,7 +55,7 @@ func seekWholeGroup(c *call) error {
 		refuseEmptyList(c, "partitions", t.Partitions)
 	}
 	q.To, q.Source, q.DryRun = seekTargets[b.To], b.Group, b.DryRun
-	q.Topics = each(b.Topics, func(t *schema.KafkaPartitions) wire.KafkaPartitions { return wire.KafkaPartitions(*t) })
+	q.Topics = each(b.Topics, func(t *apijson.KafkaPartitions) wire.KafkaPartitions { return wire.KafkaPartitions(*t) })
 	switch needsValue := q.To == wire.SeekTime || q.To == wire.SeekOffset || q.To == wire.SeekShift; {
 	case q.To == 0:
 		c.badRequest("to must be start, end, timestamp, offset, shift, group or offsets, got %q", b.To)
@@ -77,7 +77,7 @@ func seekWholeGroup(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.json(schema.KafkaGroupChangeOf(change, q.DryRun))
+	return c.json(apijson.KafkaGroupChangeOf(change, q.DryRun))
 }
 
 func deleteWholeGroup(c *call) error {

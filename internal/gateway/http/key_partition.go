@@ -9,19 +9,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/keyhash"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // applyPartitioner replaces the partitioning of a send by the partition that its partitioner gives. A tombstone is useless in another
 // partition than its key's, so for tombstones the default is detection, as it is for stored keys in Kafka's stream. Other sends keep
 // Iggy's hash, and read nothing.
-func (c *call) applyPartitioner(q *wire.SendMessages, body *schema.Produce) error {
+func (c *call) applyPartitioner(q *wire.SendMessages, body *apijson.Produce) error {
 	name, keyed := body.Partitioning.Partitioner, q.Partitioning.Kind == wire.PartitioningMessagesKey
 	tombstone := slices.ContainsFunc(body.Messages, isTombstone)
 	ofKafka := c.g.cfg.Broker.IsKafkaStream(q.Stream)
-	stored := slices.ContainsFunc(body.Messages, func(m *schema.Message) bool { return m != nil && len(m.Key) > 0 })
+	stored := slices.ContainsFunc(body.Messages, func(m *apijson.Message) bool { return m != nil && len(m.Key) > 0 })
 	if ofKafka && keyed && !stored {
 		c.warn("the key only selects the partition; for Kafka's consumers to receive it, set `key` in each message")
 	}
@@ -38,7 +38,7 @@ func (c *call) applyPartitioner(q *wire.SendMessages, body *schema.Produce) erro
 	case name != "" || tombstone:
 		return c.partitionByKeys(q, body, tombstone)
 	}
-	isPartitionKey := func(m *schema.Message) bool { return m != nil && bytes.Equal(m.Key, q.Partitioning.Key) }
+	isPartitionKey := func(m *apijson.Message) bool { return m != nil && bytes.Equal(m.Key, q.Partitioning.Key) }
 	if ofKafka && keyed && slices.ContainsFunc(body.Messages, isPartitionKey) {
 		// The request does not ask for detection, and succeeded in 0.2.0, so it keeps Iggy's hash instead of failing.
 		if err := c.partitionByKeys(q, body, false); err != nil {
@@ -48,10 +48,10 @@ func (c *call) applyPartitioner(q *wire.SendMessages, body *schema.Produce) erro
 	return nil
 }
 
-func isTombstone(m *schema.Message) bool { return m != nil && m.Tombstone && len(m.Key) > 0 }
+func isTombstone(m *apijson.Message) bool { return m != nil && m.Tombstone && len(m.Key) > 0 }
 
 // partitionByKeys applies the named or the detected partitioner to the key of a send, or else to those of its tombstones.
-func (c *call) partitionByKeys(q *wire.SendMessages, body *schema.Produce, tombstone bool) error {
+func (c *call) partitionByKeys(q *wire.SendMessages, body *apijson.Produce, tombstone bool) error {
 	name := body.Partitioning.Partitioner
 	reply, err := c.get(&wire.GetTopic{Stream: q.Stream, Topic: q.Topic})
 	if errors.Is(err, wire.ErrUnauthorized) && name == "" {

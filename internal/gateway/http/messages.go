@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -19,7 +19,7 @@ import (
 const writeWait = 10 * time.Second
 
 // produceBody reads the messages.
-func (c *call) produceBody() (b schema.Produce) {
+func (c *call) produceBody() (b apijson.Produce) {
 	c.body(&b)
 	if c.err == nil && (b.Partitioning == nil || b.Messages == nil) {
 		c.refuse(&unreadable{http.StatusUnprocessableEntity, "the fields `partitioning` and `messages` are required"})
@@ -28,7 +28,7 @@ func (c *call) produceBody() (b schema.Produce) {
 }
 
 // wireMessages converts messages, and returns the size of their batch.
-func wireMessages(list []*schema.Message, at time.Time) (messages []wire.Message, size int, err error) {
+func wireMessages(list []*apijson.Message, at time.Time) (messages []wire.Message, size int, err error) {
 	now := uint64(at.UnixMicro())
 	messages, size = make([]wire.Message, len(list)), wire.BatchHeaderSize
 	for i, m := range list {
@@ -48,7 +48,7 @@ func wireMessages(list []*schema.Message, at time.Time) (messages []wire.Message
 }
 
 // batch encodes the messages into pooled memory, which the log may keep.
-func batch(list []*schema.Message, at time.Time) (wire.Batch, *gateway.Buffer, error) {
+func batch(list []*apijson.Message, at time.Time) (wire.Batch, *gateway.Buffer, error) {
 	messages, size, err := wireMessages(list, at)
 	if err != nil {
 		return nil, nil, err
@@ -62,7 +62,7 @@ func batch(list []*schema.Message, at time.Time) (wire.Batch, *gateway.Buffer, e
 	return b, memory, nil
 }
 
-func partitioning(p *schema.Partitioning) (wire.Partitioning, error) {
+func partitioning(p *apijson.Partitioning) (wire.Partitioning, error) {
 	to, err := p.Wire()
 	if _, known := errors.AsType[wire.ErrorCode](err); err != nil && !known {
 		err = &unreadable{http.StatusUnprocessableEntity, err.Error()}
@@ -114,7 +114,7 @@ func produce(c *call) error {
 		return err
 	}
 	c.w.Header().Set("Iggy-Durability", c.durabilityOf(o.Sent))
-	b, err := json.Marshal(schema.ConfirmationsOf(&wire.SendConfirmations{Confirmations: []wire.SendConfirmation{o.Sent}}))
+	b, err := json.Marshal(apijson.ConfirmationsOf(&wire.SendConfirmations{Confirmations: []wire.SendConfirmation{o.Sent}}))
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (c *call) pollQuery() *wire.PollMessages {
 		Strategy:  wire.PollingStrategy{Kind: wire.StrategyOffset, Value: c.query("value", 64, 0)}, Count: uint32(c.query("count", 32, 10)),
 	}
 	if c.values.Has("kind") {
-		if q.Strategy.Kind = schema.ParseStrategy(c.values.Get("kind")); q.Strategy.Kind == 0 {
+		if q.Strategy.Kind = apijson.ParseStrategy(c.values.Get("kind")); q.Strategy.Kind == 0 {
 			c.badRequest("kind must be offset, timestamp, first, last or next, got %q", c.values.Get("kind"))
 		}
 	}
@@ -167,7 +167,7 @@ func (c *call) pollQuery() *wire.PollMessages {
 }
 
 // readMessages is within for a poll. It waits for the object store without holding the Conn, which other requests share.
-func (c *call) readMessages(at *schema.Context, poll func(*broker.Conn) error) error {
+func (c *call) readMessages(at *apijson.Context, poll func(*broker.Conn) error) error {
 	return c.g.cfg.Broker.AwaitLoads(c.r.Context(), func() error { return c.within(at, poll) })
 }
 
@@ -197,7 +197,7 @@ func poll(c *call) error {
 }
 
 // write has a consumer's offset written.
-func (c *call) write(q wire.Request, at *schema.Context) error {
+func (c *call) write(q wire.Request, at *apijson.Context) error {
 	if err := c.storeWithin(q, at); err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (c *call) write(q wire.Request, at *schema.Context) error {
 
 func (c *call) store(q wire.Request) error { return c.storeWithin(q, nil) }
 
-func (c *call) storeWithin(q wire.Request, at *schema.Context) error {
+func (c *call) storeWithin(q wire.Request, at *apijson.Context) error {
 	if c.err != nil {
 		return c.err
 	}
@@ -236,7 +236,7 @@ func storeOffset(c *call) error {
 		Kind      string     `json:"consumer_kind"`
 		Partition *uint32    `json:"partition_id"`
 		Offset    uint64
-		Context   *schema.Context
+		Context   *apijson.Context
 	}
 	b.Consumer = defaultConsumer
 	c.body(&b, "offset")

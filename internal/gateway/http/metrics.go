@@ -91,7 +91,7 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 func (c collector) Collect(to chan<- prometheus.Metric) {
 	out := series(to)
 	b := c.g.cfg.Broker
-	// The names of the released server come first.
+	// The names of Iggy's server come first.
 	st := b.Stats()
 	out.count("http_requests_total", "HTTP requests received.", c.g.requests.Load())
 	out.gauge("streams", "Number of streams in the cluster.", float64(st.StreamsCount))

@@ -5,13 +5,13 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/node/admin"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func listMirrors(c *call) error {
 	c.refuseUnknown()
-	return answerAccess(c, &wire.GetMirrors{}, func(r *wire.Mirrors) (any, wire.Refusal) { return schema.MirrorsOf(r.Mirrors), r.Refusal })
+	return answerAccess(c, &wire.GetMirrors{}, func(r *wire.Mirrors) (any, wire.Refusal) { return apijson.MirrorsOf(r.Mirrors), r.Refusal })
 }
 
 func getMirror(c *call) error {
@@ -22,7 +22,7 @@ func getMirror(c *call) error {
 // putMirror replaces the settings of the mirror that the path names, or creates a mirror if it names none.
 func putMirror(c *call) error {
 	name := c.r.PathValue("name")
-	b := schema.MirrorSettings{Name: name, Groups: schema.AllGroups}
+	b := apijson.MirrorSettings{Name: name, Groups: apijson.AllGroups}
 	c.refuseUnknown()
 	c.body(&b, "profile", "bootstrap", "topics")
 	if name != "" && b.Name != name {
@@ -36,7 +36,7 @@ func putMirror(c *call) error {
 
 func controlMirror(action wire.MirrorAction) func(*call) error {
 	return func(c *call) error {
-		var b schema.MirrorControl
+		var b apijson.MirrorControl
 		if c.refuseUnknown(); c.r.ContentLength != 0 {
 			c.body(&b)
 		}
@@ -48,12 +48,12 @@ func controlMirror(action wire.MirrorAction) func(*call) error {
 }
 
 func verifyMirror(c *call) error {
-	var b schema.MirrorRange
+	var b apijson.MirrorRange
 	c.refuseUnknown()
 	c.body(&b, "topic", "partition_id")
 	q := &wire.VerifyMirror{Name: c.r.PathValue("name"), Topic: b.Topic, Partition: b.Partition, From: b.From}
 	return answerAccess(c, q, func(r *wire.VerifiedMirror) (any, wire.Refusal) {
-		return schema.MirrorVerification(r.MirrorVerification), r.Refusal
+		return apijson.MirrorVerification(r.MirrorVerification), r.Refusal
 	})
 }
 
@@ -69,7 +69,7 @@ func answerMirror(c *call, q wire.Request) error {
 	case len(r.Mirrors) == 0:
 		return c.empty(http.StatusNoContent)
 	default:
-		return c.json(schema.MirrorOf(&r.Mirrors[0]))
+		return c.json(apijson.MirrorOf(&r.Mirrors[0]))
 	}
 }
 

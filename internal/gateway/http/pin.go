@@ -2,7 +2,7 @@ package http
 
 import (
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -31,7 +31,7 @@ var getPin = read(func(c *call) *wire.GetPin {
 		Kind:   wire.ObjectKind(c.required("kind")),
 		Stream: c.nameOrID("stream", "stream_id"), Topic: c.nameOrID("topic", "topic_id"), Name: c.nameOrID("name", "id"),
 	}}
-}, schema.PinOf)
+}, apijson.PinOf)
 
 // nameOrID reads an identifier from one of two parameters.
 func (c *call) nameOrID(name, id string) wire.Identifier {
@@ -54,8 +54,8 @@ func (c *call) listedPins() func(wire.Object) wire.Pins {
 
 func listUsers(c *call) error {
 	pin := c.listedPins()
-	return read(func(*call) *wire.GetUsers { return &wire.GetUsers{} }, func(reply *wire.Users) schema.Users {
-		users := schema.UsersOf(reply)
+	return read(func(*call) *wire.GetUsers { return &wire.GetUsers{} }, func(reply *wire.Users) apijson.Users {
+		users := apijson.UsersOf(reply)
 		for i, u := range users {
 			users[i].Pin = pin(wire.Object{Kind: wire.ObjectUser, Name: wire.ID(u.ID)}).Text()
 		}

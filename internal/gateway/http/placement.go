@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/whippetmq/whippet/internal/node/admin"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -20,9 +20,9 @@ type nodePlacement struct {
 func viewPlacement(p *wire.Placement) any {
 	return struct {
 		Nodes           []nodePlacement `json:"nodes"`
-		Moves           []schema.Move   `json:"moves"`
+		Moves           []apijson.Move  `json:"moves"`
 		UnderReplicated uint32          `json:"under_replicated"`
-	}{each(p.Nodes, func(n *wire.NodePlacement) nodePlacement { return nodePlacement(*n) }), schema.MovesOf(p.Moves), p.UnderReplicated}
+	}{each(p.Nodes, func(n *wire.NodePlacement) nodePlacement { return nodePlacement(*n) }), apijson.MovesOf(p.Moves), p.UnderReplicated}
 }
 
 // moveReplica starts to move a partition's replica to another node.

@@ -11,10 +11,10 @@ import (
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -38,7 +38,7 @@ func listQueues(c *call) error {
 	return answerAccess(c, &wire.GetQueues{QueueRef: c.queue()}, viewQueues)
 }
 
-func viewQueues(r *wire.Queues) (any, wire.Refusal) { return schema.QueuesOf(r.Queues), r.Refusal }
+func viewQueues(r *wire.Queues) (any, wire.Refusal) { return apijson.QueuesOf(r.Queues), r.Refusal }
 
 func getQueue(c *call) error { return answerQueue(c, &wire.GetQueues{QueueRef: c.queue()}) }
 
@@ -46,7 +46,7 @@ func deleteQueue(c *call) error { return answerQueue(c, &wire.DeleteQueue{QueueR
 
 func createQueue(c *call) error {
 	q := &wire.PutQueue{QueueRef: c.queue(), Create: true}
-	var b schema.QueueSettings
+	var b apijson.QueueSettings
 	c.body(&b, "name")
 	q.Name, q.Configs = b.Name, queueConfigs(b)
 	return answerQueue(c, q)
@@ -54,7 +54,7 @@ func createQueue(c *call) error {
 
 func putQueue(c *call) error {
 	q := &wire.PutQueue{QueueRef: c.queue("create"), Create: c.boolQuery("create", true), Update: true}
-	b := schema.QueueSettings{Name: q.Name}
+	b := apijson.QueueSettings{Name: q.Name}
 	if c.r.ContentLength != 0 {
 		c.body(&b)
 	}
@@ -65,7 +65,7 @@ func putQueue(c *call) error {
 	return answerQueue(c, q)
 }
 
-func queueConfigs(b schema.QueueSettings) map[string]string {
+func queueConfigs(b apijson.QueueSettings) map[string]string {
 	configs := map[string]string{}
 	for key, value := range b.Configs {
 		configs[key] = units.KafkaConfigValue(key, string(value))
@@ -75,7 +75,7 @@ func queueConfigs(b schema.QueueSettings) map[string]string {
 
 func resetQueue(c *call) error {
 	queue := c.queue()
-	var b schema.QueueReset
+	var b apijson.QueueReset
 	c.body(&b, "to")
 	position, err := b.Wire()
 	if err == nil && b.To == wire.QueueToTime {
@@ -99,12 +99,12 @@ func answerQueue(c *call, q wire.Request) error {
 	case len(r.Queues) == 0:
 		return c.empty(http.StatusNoContent)
 	default:
-		return c.json(schema.QueueOf(&r.Queues[0]))
+		return c.json(apijson.QueueOf(&r.Queues[0]))
 	}
 }
 
 func receiveMessages(c *call) error {
-	queue, b := c.queue(), schema.Receive{Count: 1}
+	queue, b := c.queue(), apijson.Receive{Count: 1}
 	if c.r.ContentLength != 0 {
 		c.body(&b)
 	}
@@ -145,7 +145,7 @@ func (c *call) waitContext() (context.Context, context.CancelFunc) {
 
 func acknowledgeMessages(c *call) error {
 	queue := c.queue()
-	var b schema.Acknowledge
+	var b apijson.Acknowledge
 	c.body(&b, "acknowledgements")
 	q := &wire.AcknowledgeMessages{QueueRef: queue, Acks: c.acknowledgements(b.Acks)}
 	if c.err != nil {
@@ -154,7 +154,7 @@ func acknowledgeMessages(c *call) error {
 	return c.deliveries(c.get(q))
 }
 
-func (c *call) acknowledgements(list schema.Acknowledgements) []wire.Acknowledgement {
+func (c *call) acknowledgements(list apijson.Acknowledgements) []wire.Acknowledgement {
 	acks, err := list.Wire()
 	if err != nil {
 		c.refuse(&unreadable{http.StatusUnprocessableEntity, err.Error()})
@@ -170,7 +170,7 @@ func (c *call) deliveries(reply wire.Reply, err error) error {
 	if err := d.Refusal.Err(); err != nil {
 		return err
 	}
-	return c.raw(http.StatusOK, schema.AppendDeliveries(nil, d, command.Describe, wholeRecord))
+	return c.raw(http.StatusOK, apijson.AppendDeliveries(nil, d, command.Describe, wholeRecord))
 }
 
 // wholeRecord returns a record as a search shows it, but never truncated. It asks no schema registry, since the lock is running.

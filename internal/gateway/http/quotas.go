@@ -6,7 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -18,12 +18,12 @@ func listQuotas(c *call) error {
 			q.Filter = append(q.Filter, wire.QuotaPart{Type: entityType, Name: c.values.Get(parameter)})
 		}
 	}
-	return answerAccess(c, q, func(l *wire.Quotas) (any, wire.Refusal) { return schema.QuotaListOf(l), l.Refusal })
+	return answerAccess(c, q, func(l *wire.Quotas) (any, wire.Refusal) { return apijson.QuotaListOf(l), l.Refusal })
 }
 
 func alterQuotas(c *call) error {
 	var b struct {
-		Entity []schema.QuotaPart
+		Entity []apijson.QuotaPart
 		Set    map[string]optionText
 		Delete []string
 		DryRun bool `json:"dry_run"`
@@ -52,7 +52,7 @@ func alterQuotas(c *call) error {
 	})
 }
 
-func (c *call) quotaEntity(parts []schema.QuotaPart) (entity wire.QuotaEntity) {
+func (c *call) quotaEntity(parts []apijson.QuotaPart) (entity wire.QuotaEntity) {
 	for _, p := range parts {
 		part := wire.QuotaPart{Type: p.Type, Default: p.Default}
 		if p.Default == (p.Name != nil) {

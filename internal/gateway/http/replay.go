@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/clients/redrive"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -45,8 +45,8 @@ func replayDeadLetters(c *call) error {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), replayTime)
 	defer cancel()
-	result, err := replay.Run(ctx, cluster, replay.Config{
-		Letters: letters, Ends: v.Ends, Consumer: replay.DefaultConsumer, DryRun: b.DryRun,
+	result, err := redrive.Run(ctx, cluster, redrive.Config{
+		Letters: letters, Ends: v.Ends, Consumer: redrive.DefaultConsumer, DryRun: b.DryRun,
 		Warn: func(text string) { v.Warnings = append(v.Warnings, text) },
 	})
 	v.Records = result.Records
@@ -70,7 +70,7 @@ func replayProblem(err error) error {
 	switch {
 	case errors.As(err, new(*broker.QuotaError)), errors.Is(err, wire.ErrStalePin):
 		return err
-	case errors.Is(err, wire.ErrUnauthorized), errors.As(err, new(replay.CommitDeniedError)):
+	case errors.Is(err, wire.ErrUnauthorized), errors.As(err, new(redrive.CommitDeniedError)):
 		return &problem{http.StatusForbidden, "unauthorized", err.Error()}
 	}
 	return &problem{http.StatusConflict, "replay_stopped", err.Error()}

@@ -9,26 +9,26 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
-	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/clients/redrive"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/keyhash"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// replayCluster implements [replay.Cluster] with the user, the pins and the quotas of a request.
+// replayCluster implements [redrive.Cluster] with the user, the pins and the quotas of a request.
 type replayCluster struct{ c *call }
 
-func (r replayCluster) describe(stream, topic wire.Identifier) (replay.Topic, error) {
+func (r replayCluster) describe(stream, topic wire.Identifier) (redrive.Topic, error) {
 	details, err := ask[*wire.TopicDetails](r.c, &wire.GetTopic{Stream: stream, Topic: topic})
 	if err != nil {
-		return replay.Topic{}, err
+		return redrive.Topic{}, err
 	}
 	path := stream.String() + "/" + details.Name
-	return replay.Topic{Stream: stream, Topic: wire.Name(details.Name), Name: path, Path: path, Details: details}, nil
+	return redrive.Topic{Stream: stream, Topic: wire.Name(details.Name), Name: path, Path: path, Details: details}, nil
 }
 
 // findEnds returns the end offsets of a topic's partitions, unless the request has given some.
-func (r replayCluster) findEnds(t replay.Topic, given []uint64) ([]uint64, error) {
+func (r replayCluster) findEnds(t redrive.Topic, given []uint64) ([]uint64, error) {
 	if len(given) > len(t.Details.Partitions) {
 		return nil, &unreadable{http.StatusUnprocessableEntity, "`end_offsets` has more entries than the topic has partitions"}
 	}
@@ -47,8 +47,8 @@ func (r replayCluster) findEnds(t replay.Topic, given []uint64) ([]uint64, error
 	return ends, nil
 }
 
-// Find implements [replay.Cluster].
-func (r replayCluster) Find(_ context.Context, stream, topic string) (replay.Topic, error) {
+// Find implements [redrive.Cluster].
+func (r replayCluster) Find(_ context.Context, stream, topic string) (redrive.Topic, error) {
 	t, err := r.describe(wire.Name(stream), wire.Name(topic))
 	if reportsAbsence(err) {
 		return t, fmt.Errorf("topic %s/%s not found; create it, or choose a destination with --to-topic", stream, topic)
@@ -59,8 +59,8 @@ func (r replayCluster) Find(_ context.Context, stream, topic string) (replay.Top
 	return t, nil
 }
 
-// FindByID implements [replay.Cluster].
-func (r replayCluster) FindByID(_ context.Context, streamID, topicID uint32) (replay.Topic, error) {
+// FindByID implements [redrive.Cluster].
+func (r replayCluster) FindByID(_ context.Context, streamID, topicID uint32) (redrive.Topic, error) {
 	stream := wire.ID(streamID)
 	s, err := ask[*wire.StreamDetails](r.c, &wire.GetStream{Stream: stream})
 	if err == nil { // the user may be allowed only the topic
@@ -68,13 +68,13 @@ func (r replayCluster) FindByID(_ context.Context, streamID, topicID uint32) (re
 	}
 	t, err := r.describe(stream, wire.ID(topicID))
 	if reportsAbsence(err) || errors.Is(err, wire.ErrUnauthorized) {
-		return replay.Topic{}, nil
+		return redrive.Topic{}, nil
 	}
 	return t, err
 }
 
-// Poll implements [replay.Cluster].
-func (r replayCluster) Poll(_ context.Context, t replay.Topic, at replay.Cursor) ([]wire.MessageView, error) {
+// Poll implements [redrive.Cluster].
+func (r replayCluster) Poll(_ context.Context, t redrive.Topic, at redrive.Cursor) ([]wire.MessageView, error) {
 	if at.Strategy == wire.FromNext() { // a follower's poll may use an offset that is a second old, but this read catches up
 		_, err := r.c.get(&wire.GetConsumerOffset{
 			Consumer: at.Consumer, Stream: t.Stream, Topic: t.Topic, Partition: wire.SomePartition(at.Partition),
@@ -106,8 +106,8 @@ func (r replayCluster) Poll(_ context.Context, t replay.Topic, at replay.Cursor)
 	return slices.Collect(polled.Messages()), nil
 }
 
-// Send implements [replay.Cluster].
-func (r replayCluster) Send(_ context.Context, t replay.Topic, to wire.Partitioning, messages []wire.Message) error {
+// Send implements [redrive.Cluster].
+func (r replayCluster) Send(_ context.Context, t redrive.Topic, to wire.Partitioning, messages []wire.Message) error {
 	c := r.c
 	buckets := c.consumerQuota // which are all those of the user
 	if buckets != nil {
@@ -120,13 +120,13 @@ func (r replayCluster) Send(_ context.Context, t replay.Topic, to wire.Partition
 	return err
 }
 
-// Commit implements [replay.Cluster].
-func (r replayCluster) Commit(_ context.Context, t replay.Topic, consumer wire.Consumer, partition uint32, next uint64) error {
+// Commit implements [redrive.Cluster].
+func (r replayCluster) Commit(_ context.Context, t redrive.Topic, consumer wire.Consumer, partition uint32, next uint64) error {
 	offsets := reset{c: r.c, stream: t.Stream, topic: t.Topic, consumer: consumer}
 	return offsets.store(resetPartition{partition, next})
 }
 
-// SampleKeys implements [replay.Cluster].
-func (r replayCluster) SampleKeys(_ context.Context, t replay.Topic) (keyhash.Sample, error) {
+// SampleKeys implements [redrive.Cluster].
+func (r replayCluster) SampleKeys(_ context.Context, t redrive.Topic) (keyhash.Sample, error) {
 	return r.c.sampleKeys(&wire.SendMessages{Stream: t.Stream, Topic: t.Topic}, t.Details)
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -28,16 +28,16 @@ var routes = []route{
 	{"GET /healthz", alive, true},
 	{"GET /servingz", serving, true},
 	{"GET /readyz", ready, true},
-	{"GET /stats", read(func(*call) *wire.GetStats { return &wire.GetStats{} }, schema.StatsOf), false},
+	{"GET /stats", read(func(*call) *wire.GetStats { return &wire.GetStats{} }, apijson.StatsOf), false},
 	{"GET /options/{scope}", optionCatalog, false},
 	{"GET /pin", getPin, false},
 	{"POST /snapshot", snapshot, false},
-	{"GET /cluster/metadata", read(func(*call) *wire.GetClusterMetadata { return &wire.GetClusterMetadata{} }, schema.RosterOf), false},
+	{"GET /cluster/metadata", read(func(*call) *wire.GetClusterMetadata { return &wire.GetClusterMetadata{} }, apijson.RosterOf), false},
 	{"GET /cluster/placement", read(func(*call) *wire.GetPlacement { return &wire.GetPlacement{} }, viewPlacement), false},
-	{"GET /cluster/info", read(func(*call) *wire.GetClusterInfo { return &wire.GetClusterInfo{} }, schema.ClusterInfoOf), false},
+	{"GET /cluster/info", read(func(*call) *wire.GetClusterInfo { return &wire.GetClusterInfo{} }, apijson.ClusterInfoOf), false},
 	{"GET /cluster/health", read(func(*call) *wire.GetClusterInfo {
 		return &wire.GetClusterInfo{Health: true}
-	}, schema.ClusterHealthOf), false},
+	}, apijson.ClusterHealthOf), false},
 	{"GET /cluster/events", listEvents, false},
 	{"GET /cluster/scrub", getScrub, false},
 	{"POST /cluster/scrub", startScrub, false},
@@ -63,10 +63,10 @@ var routes = []route{
 	{"GET /blocked-partitions", listBlocked, false},
 	{"GET " + ofTopic + "/blocked-partitions", listBlockedOfTopic, false},
 	{"GET /connections", read(func(*call) *wire.GetConnections { return &wire.GetConnections{} }, viewConnections), false},
-	{"GET /clients", read(func(*call) *wire.GetClients { return &wire.GetClients{} }, schema.ClientsOf), false},
+	{"GET /clients", read(func(*call) *wire.GetClients { return &wire.GetClients{} }, apijson.ClientsOf), false},
 	{"GET /clients/{client_id}", read(func(c *call) *wire.GetClient {
 		return &wire.GetClient{ClientID: c.number("client_id")}
-	}, schema.ClientDetailsOf), false},
+	}, apijson.ClientDetailsOf), false},
 
 	{"POST /users/login", login, true},
 	{"POST /users/refresh-token", refresh, true},
@@ -78,16 +78,16 @@ var routes = []route{
 	{"POST /sso/{provider}/renew", onCurrentNode(withProvider(renewProviderLogin, "session")), true},
 	{"POST /sso/{provider}/logout", withProvider(endProviderLogin, "session"), true},
 	{"GET /users", listUsers, false},
-	{"POST /users", create(createUser, schema.UserDetailsOf), false},
-	{"GET /users/{user_id}", read(func(c *call) *wire.GetUser { return &wire.GetUser{User: c.user()} }, schema.UserDetailsOf), false},
+	{"POST /users", create(createUser, apijson.UserDetailsOf), false},
+	{"GET /users/{user_id}", read(func(c *call) *wire.GetUser { return &wire.GetUser{User: c.user()} }, apijson.UserDetailsOf), false},
 	{"PUT /users/{user_id}", update(wire.ScopeUser, updateUser), false},
 	{"DELETE /users/{user_id}", change(func(c *call) *wire.DeleteUser { return &wire.DeleteUser{User: c.user()} }), false},
 	{"PUT /users/{user_id}/password", change(changePassword), false},
 	{"PUT /users/{user_id}/permissions", change(updatePermissions), false},
 	{"GET /personal-access-tokens", read(func(*call) *wire.GetPersonalAccessTokens {
 		return &wire.GetPersonalAccessTokens{}
-	}, schema.TokensOf), false},
-	{"POST /personal-access-tokens", create(createToken, schema.RawTokenOf), false},
+	}, apijson.TokensOf), false},
+	{"POST /personal-access-tokens", create(createToken, apijson.RawTokenOf), false},
 	{"DELETE /personal-access-tokens/{name}", change(func(c *call) *wire.DeletePersonalAccessToken {
 		return &wire.DeletePersonalAccessToken{Name: c.r.PathValue("name")}
 	}), false},
@@ -102,8 +102,8 @@ var routes = []route{
 
 	{"GET /tier", getObjectStore, false},
 	{"POST /tier/claim", claimObjectStore, false},
-	{"GET /tier/topics", read(getTieredTopics, schema.TieredTopicsOf), false},
-	{"GET " + ofTopic + "/tier", read(getTieredTopic, schema.TieredTopicOf), false},
+	{"GET /tier/topics", read(getTieredTopics, apijson.TieredTopicsOf), false},
+	{"GET " + ofTopic + "/tier", read(getTieredTopic, apijson.TieredTopicOf), false},
 	{"POST " + ofTopic + "/tier/verify", verifyTier, false},
 
 	{"GET /mirrors", listMirrors, false},
@@ -117,7 +117,7 @@ var routes = []route{
 	{"POST /mirrors/{name}/failover", controlMirror(wire.MirrorFailover), false},
 	{"POST /mirrors/{name}/verify", verifyMirror, false},
 
-	{"GET /kafka/topics", read(func(*call) *wire.GetKafkaTopics { return &wire.GetKafkaTopics{} }, schema.KafkaTopicsOf), false},
+	{"GET /kafka/topics", read(func(*call) *wire.GetKafkaTopics { return &wire.GetKafkaTopics{} }, apijson.KafkaTopicsOf), false},
 	{"POST /kafka/topics", createKafkaTopic, false},
 	{"GET " + ofKafkaTopic, read(describeKafkaTopic, viewKafkaTopic), false},
 	{"DELETE " + ofKafkaTopic, deleteKafkaTopic, false},
@@ -126,19 +126,19 @@ var routes = []route{
 	{"POST " + ofKafkaTopic + "/configs/preview", previewKafkaConfigs, false},
 	{"DELETE " + ofKafkaTopic + "/partitions/{partition_id}/records", deleteRecords, false},
 
-	{"GET /streams", read(func(*call) *wire.GetStreams { return &wire.GetStreams{} }, schema.StreamsOf), false},
-	{"POST /streams", create(createStream, schema.StreamDetailsOf), false},
-	{"GET " + ofStream, read(func(c *call) *wire.GetStream { return &wire.GetStream{Stream: c.stream()} }, schema.StreamDetailsOf), false},
+	{"GET /streams", read(func(*call) *wire.GetStreams { return &wire.GetStreams{} }, apijson.StreamsOf), false},
+	{"POST /streams", create(createStream, apijson.StreamDetailsOf), false},
+	{"GET " + ofStream, read(func(c *call) *wire.GetStream { return &wire.GetStream{Stream: c.stream()} }, apijson.StreamDetailsOf), false},
 	{"PUT " + ofStream, update(wire.ScopeStream, updateStream), false},
 	{"DELETE " + ofStream, change(func(c *call) *wire.DeleteStream { return &wire.DeleteStream{Stream: c.stream()} }), false},
 	{"DELETE " + ofStream + "/purge", change(func(c *call) *wire.PurgeStream { return &wire.PurgeStream{Stream: c.stream()} }), false},
 	{"GET " + ofStream + "/topics", read(func(c *call) *wire.GetTopics {
 		return &wire.GetTopics{Stream: c.stream()}
-	}, schema.TopicsOf), false},
+	}, apijson.TopicsOf), false},
 	{"POST " + ofStream + "/topics", postTopic, false},
 	{"GET " + ofTopic, read(func(c *call) *wire.GetTopic {
 		return &wire.GetTopic{Stream: c.stream(), Topic: c.topic()}
-	}, schema.TopicDetailsOf), false},
+	}, apijson.TopicDetailsOf), false},
 	{"PUT " + ofTopic, putTopic, false},
 	{"DELETE " + ofTopic, change(func(c *call) *wire.DeleteTopic { return &wire.DeleteTopic{Stream: c.stream(), Topic: c.topic()} }), false},
 	{"DELETE " + ofTopic + "/purge", change(func(c *call) *wire.PurgeTopic {
@@ -160,7 +160,7 @@ var routes = []route{
 	{"DELETE " + ofTopic + "/partitions/{partition_id}/move", cancelMove, false},
 	{"GET " + ofTopic + "/placement", read(func(c *call) *wire.GetTopicPlacement {
 		return &wire.GetTopicPlacement{Stream: c.stream(), Topic: c.topic()}
-	}, schema.TopicPlacementOf), false},
+	}, apijson.TopicPlacementOf), false},
 
 	{"GET /queues", listAllQueues, false},
 	{"GET " + ofTopic + "/queues", listQueues, false},
@@ -193,18 +193,18 @@ var routes = []route{
 			Consumer: c.queryConsumer(), Stream: c.stream(), Topic: c.topic(),
 			Partition: wire.SomePartition(uint32(c.query("partition_id", 32, 0))),
 		}
-	}, schema.OffsetOf), false},
+	}, apijson.OffsetOf), false},
 	{"PUT " + ofTopic + "/consumer-offsets", storeOffset, false},
 	{"DELETE " + ofTopic + "/consumer-offsets/{consumer_id}", deleteOffset, false},
 	{"GET " + ofTopic + "/consumer-groups", read(func(c *call) *wire.GetConsumerGroups {
 		return &wire.GetConsumerGroups{Stream: c.stream(), Topic: c.topic()}
-	}, schema.GroupsOf), false},
+	}, apijson.GroupsOf), false},
 	{"POST " + ofTopic + "/consumer-groups", create(func(c *call) *wire.CreateConsumerGroup {
 		return &wire.CreateConsumerGroup{Stream: c.stream(), Topic: c.topic(), Name: c.name()}
-	}, schema.GroupDetailsOf), false},
+	}, apijson.GroupDetailsOf), false},
 	{"GET " + ofTopic + "/consumer-groups/{group_id}", read(func(c *call) *wire.GetConsumerGroup {
 		return &wire.GetConsumerGroup{Stream: c.stream(), Topic: c.topic(), Group: c.id("group_id")}
-	}, schema.GroupDetailsOf), false},
+	}, apijson.GroupDetailsOf), false},
 	{"GET " + ofTopic + "/consumer-groups/{group_id}/trend", iggyGroupTrend, false},
 	{"DELETE " + ofTopic + "/consumer-groups/{group_id}", change(func(c *call) *wire.DeleteConsumerGroup {
 		return &wire.DeleteConsumerGroup{Stream: c.stream(), Topic: c.topic(), Group: c.id("group_id")}
@@ -285,7 +285,7 @@ func describeOptions(c *call) *wire.DescribeOptions {
 
 // snapshot answers with a diagnostic archive.
 func snapshot(c *call) error {
-	var b schema.Snapshot
+	var b apijson.Snapshot
 	c.body(&b, "compression", "snapshot_types")
 	q := b.Wire()
 	if c.err == nil && (q.Compression == 0 || slices.Contains(q.Types, 0)) {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
@@ -42,7 +42,7 @@ func listSubjects(c *call) error {
 }
 
 func getSubject(c *call) error {
-	subject, version := cmp.Or(c.values.Get("name"), c.r.PathValue("subject")), schemaregistry.Latest
+	subject, version := cmp.Or(c.values.Get("name"), c.r.PathValue("subject")), registryclient.Latest
 	if c.values.Has("version") && c.values.Get("version") != "latest" {
 		version = int(c.query("version", 31))
 	}
@@ -59,7 +59,7 @@ func getSubject(c *call) error {
 	if err == nil {
 		versions, err = c.g.schemas.Versions(c.r.Context(), subject)
 	}
-	if errors.Is(err, schemaregistry.ErrNotFound) {
+	if errors.Is(err, registryclient.ErrNotFound) {
 		return errAbsent
 	}
 	if err != nil {
@@ -72,8 +72,8 @@ func getSubject(c *call) error {
 		ID         int32                      `json:"id"`
 		Type       string                     `json:"type"`
 		Schema     string                     `json:"schema"`
-		References []schemaregistry.Reference `json:"references"`
-	}{subject, v.Version, versions, v.ID, v.Type, v.Schema, append([]schemaregistry.Reference{}, v.References...)})
+		References []registryclient.Reference `json:"references"`
+	}{subject, v.Version, versions, v.ID, v.Type, v.Schema, append([]registryclient.Reference{}, v.References...)})
 }
 
 func registryFailed(err error) error {

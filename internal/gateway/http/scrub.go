@@ -2,7 +2,7 @@ package http
 
 import (
 	"github.com/whippetmq/whippet/internal/node/admin"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -12,7 +12,7 @@ func getScrub(c *call) error {
 }
 
 func startScrub(c *call) error {
-	var b schema.ScrubOptions
+	var b apijson.ScrubOptions
 	if c.refuseUnknown(); c.r.ContentLength != 0 {
 		c.body(&b)
 	}
@@ -20,7 +20,7 @@ func startScrub(c *call) error {
 }
 
 func viewScrub(r *wire.ScrubStatus) (any, wire.Refusal) {
-	return schema.ScrubStatusOf(r.Nodes), r.Refusal
+	return apijson.ScrubStatusOf(r.Nodes), r.Refusal
 }
 
 // scrub adds the metrics of the scrub and of repairs.

@@ -2,7 +2,7 @@ package http
 
 import (
 	"github.com/whippetmq/whippet/internal/node/admin"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -10,19 +10,19 @@ func getObjectStore(c *call) error {
 	c.refuseUnknown("unreferenced")
 	count := c.boolQuery("unreferenced", false)
 	return answerAccess(c, &wire.GetObjectStore{CountUnreferenced: count}, func(r *wire.ObjectStore) (any, wire.Refusal) {
-		return schema.CountedStore{
-			ObjectStore: schema.ObjectStore(r.ObjectStoreStatus), Unreferenced: (*schema.UnreferencedObjects)(r.Unreferenced),
+		return apijson.CountedStore{
+			ObjectStore: apijson.ObjectStore(r.ObjectStoreStatus), Unreferenced: (*apijson.UnreferencedObjects)(r.Unreferenced),
 		}, r.Refusal
 	})
 }
 
 func claimObjectStore(c *call) error {
-	var b schema.ClaimOptions
+	var b apijson.ClaimOptions
 	if c.refuseUnknown(); c.r.ContentLength != 0 {
 		c.body(&b)
 	}
 	return answerAccess(c, &wire.ClaimObjectStore{AllowEmpty: b.AllowEmpty}, func(r *wire.ClaimedObjectStore) (any, wire.Refusal) {
-		return schema.StoreClaim{Removed: r.Removed}, r.Refusal
+		return apijson.StoreClaim{Removed: r.Removed}, r.Refusal
 	})
 }
 
@@ -33,12 +33,12 @@ func getTieredTopic(c *call) *wire.GetTieredTopic {
 }
 
 func verifyTier(c *call) error {
-	var b schema.TierRange
+	var b apijson.TierRange
 	c.refuseUnknown()
 	c.body(&b, "partition_id")
 	q := &wire.VerifyTier{Stream: c.stream(), Topic: c.topic(), Partition: b.Partition, From: b.From, Deep: b.Deep}
 	return answerAccess(c, q, func(r *wire.VerifiedTier) (any, wire.Refusal) {
-		return schema.TierVerificationOf(&r.TierVerification), r.Refusal
+		return apijson.TierVerificationOf(&r.TierVerification), r.Refusal
 	})
 }
 

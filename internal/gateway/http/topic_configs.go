@@ -3,8 +3,8 @@ package http
 import (
 	"net/http"
 
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -19,7 +19,7 @@ func postTopic(c *call) error {
 		c.refuse(err)
 	}
 	if len(c.configs) == 0 {
-		return create(func(*call) *wire.CreateTopic { return q }, schema.TopicDetailsOf)(c)
+		return create(func(*call) *wire.CreateTopic { return q }, apijson.TopicDetailsOf)(c)
 	}
 	if _, err := c.change(q); err != nil {
 		return err
@@ -31,7 +31,7 @@ func postTopic(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.json(c.complete(schema.TopicDetailsOf(reply.(*wire.TopicDetails))))
+	return c.json(c.complete(apijson.TopicDetailsOf(reply.(*wire.TopicDetails))))
 }
 
 func putTopic(c *call) error {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/whippetmq/whippet/internal/node/admin"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -21,20 +21,20 @@ var listTransactions = read(func(c *call) *wire.ListTransactions {
 		c.badRequest("limit must be 1 to %d, got %d", wire.MaxTransactionList, limit)
 	}
 	return &wire.ListTransactions{All: state == "all", Limit: uint32(limit), Prefix: c.values.Get("prefix"), After: c.values.Get("after")}
-}, schema.TransactionListOf)
+}, apijson.TransactionListOf)
 
 var describeTransaction = read(func(c *call) *wire.DescribeTransaction {
 	return &wire.DescribeTransaction{ID: c.required("id")}
-}, schema.TransactionDetailsOf)
+}, apijson.TransactionDetailsOf)
 
 var (
 	listBlocked = read(func(c *call) *wire.GetBlockedPartitions {
 		c.refuseUnknown("consistency")
 		return &wire.GetBlockedPartitions{}
-	}, schema.BlockedPartitionsOf)
+	}, apijson.BlockedPartitionsOf)
 	listBlockedOfTopic = read(func(c *call) *wire.GetBlockedPartitions {
 		return &wire.GetBlockedPartitions{Stream: new(c.stream()), Topic: new(c.topic())}
-	}, schema.BlockedPartitionsOf)
+	}, apijson.BlockedPartitionsOf)
 )
 
 func abortTransaction(c *call) error {

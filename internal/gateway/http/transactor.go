@@ -6,12 +6,12 @@ import (
 	"net/http"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func initTransactor(c *call) error {
-	var b schema.Transactor
+	var b apijson.Transactor
 	c.refuseUnknown()
 	c.body(&b)
 	q := &wire.InitTransactor{ID: c.transactionalID(b)}
@@ -22,7 +22,7 @@ func initTransactor(c *call) error {
 }
 
 func resolveTransaction(c *call) error {
-	var b schema.Transactor
+	var b apijson.Transactor
 	c.refuseUnknown()
 	c.body(&b)
 	return c.transact(b.ID, &wire.ResolveTransaction{ID: c.transactionalID(b), Producer: c.transactionProducer(b)})
@@ -30,7 +30,7 @@ func resolveTransaction(c *call) error {
 
 // commitTransaction refuses unknown fields: with a mistyped `offsets`, the sends alone would be committed.
 func commitTransaction(c *call) error {
-	var b schema.CommitTransaction
+	var b apijson.CommitTransaction
 	c.refuseUnknown()
 	c.body(&b)
 	q := &wire.CommitTransaction{ID: c.transactionalID(b.Transactor), Producer: c.transactionProducer(b.Transactor)}
@@ -53,14 +53,14 @@ func (c *call) invalidTransaction(format string, a ...any) {
 	c.refuse(&unreadable{http.StatusUnprocessableEntity, fmt.Sprintf(format, a...)})
 }
 
-func (c *call) transactionalID(b schema.Transactor) string {
+func (c *call) transactionalID(b apijson.Transactor) string {
 	if wire.ValidateName(b.ID) != nil {
 		c.invalidTransaction("`transactional_id` must have 1 to 255 bytes")
 	}
 	return b.ID
 }
 
-func (c *call) transactionProducer(b schema.Transactor) wire.TransactionProducer {
+func (c *call) transactionProducer(b apijson.Transactor) wire.TransactionProducer {
 	p := b.Producer()
 	if p == nil || p.ID < 0 || p.Epoch < 0 {
 		c.invalidTransaction("`producer_id` and `epoch` must be those of the last reply, or of POST /transactions/init")
@@ -69,7 +69,7 @@ func (c *call) transactionProducer(b schema.Transactor) wire.TransactionProducer
 	return *p
 }
 
-func (c *call) transactionOffset(b *schema.TransactionOffset) wire.TransactionOffset {
+func (c *call) transactionOffset(b *apijson.TransactionOffset) wire.TransactionOffset {
 	if !b.Stream.Given || !b.Topic.Given || !b.Consumer.Given || b.Partition == nil || b.Offset == nil {
 		c.invalidTransaction("an offset requires the fields `stream_id`, `topic_id`, `consumer_id`, `partition_id` and `offset`")
 		return wire.TransactionOffset{}
@@ -80,7 +80,7 @@ func (c *call) transactionOffset(b *schema.TransactionOffset) wire.TransactionOf
 	}
 }
 
-func (c *call) transactionSend(b *schema.TransactionSend) (send wire.TransactionSend, err error) {
+func (c *call) transactionSend(b *apijson.TransactionSend) (send wire.TransactionSend, err error) {
 	if !b.Stream.Given || !b.Topic.Given || b.Partitioning == nil || b.Messages == nil {
 		c.invalidTransaction("a send requires the fields `stream_id`, `topic_id`, `partitioning` and `messages`")
 		return send, c.err
@@ -89,7 +89,7 @@ func (c *call) transactionSend(b *schema.TransactionSend) (send wire.Transaction
 	if q.Partitioning, err = partitioning(b.Partitioning); err != nil {
 		return send, err
 	}
-	if err := c.applyPartitioner(&q, &schema.Produce{Partitioning: b.Partitioning, Messages: b.Messages}); err != nil {
+	if err := c.applyPartitioner(&q, &apijson.Produce{Partitioning: b.Partitioning, Messages: b.Messages}); err != nil {
 		return send, err
 	}
 	// The transaction's digest covers Key but not ID, so it gets the key or the partition as the client sent it. Routing by ID ignores Key.
@@ -120,7 +120,7 @@ func (c *call) transact(id string, q wire.Request) error {
 	if err != nil {
 		return err
 	}
-	result, status := schema.TransactionResultOf(id, reply), http.StatusOK
+	result, status := apijson.TransactionResultOf(id, reply), http.StatusOK
 	if result.ErrorID != 0 {
 		status = http.StatusConflict
 	}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
@@ -133,7 +133,7 @@ type streamOption struct{ value *string }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *streamOption) UnmarshalJSON(b []byte) error {
-	var reported schema.Option
+	var reported apijson.Option
 	if json.Unmarshal(b, &reported) == nil && reported.Kind != "" && !reported.Explicit {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -119,7 +119,7 @@ func createUser(c *call) *wire.CreateUser {
 	var b struct {
 		Username, Password string
 		Status             *string
-		Permissions        *schema.Permissions
+		Permissions        *apijson.Permissions
 		Options            json.RawMessage
 	}
 	c.body(&b, "username", "password", "status")
@@ -154,7 +154,7 @@ func changePassword(c *call) *wire.ChangePassword {
 }
 
 func updatePermissions(c *call) *wire.UpdatePermissions {
-	var b struct{ Permissions *schema.Permissions }
+	var b struct{ Permissions *apijson.Permissions }
 	c.body(&b)
 	return &wire.UpdatePermissions{User: c.user(), Permissions: b.Permissions.Wire()}
 }

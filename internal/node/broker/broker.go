@@ -139,7 +139,7 @@ type Broker struct {
 	commands map[wire.Code]*Command // immutable once there are connections
 
 	meta               *store.Replica // of the metadata group
-	pacer              pacer
+	retrier            sendRetrier
 	logouts            *semaphore.Weighted // in flight to the metadata leader
 	parking            *parking
 	fetches            *Fetches
@@ -192,7 +192,7 @@ func New(cfg Config) *Broker {
 	b.meta = cfg.Store.Metadata()
 	b.commands = map[wire.Code]*Command{}
 	b.registerCommands()
-	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
+	b.retrier = sendRetrier{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
 	b.limitWarnings = loglimit.New(10, time.Minute)
 	b.logouts = semaphore.NewWeighted(maxLogouts)
 	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)
@@ -212,7 +212,7 @@ func (b *Broker) Start() {
 	cfg := &b.cfg
 	cfg.Router.Start(cfg.Metadata)
 	b.wg.Go(b.leases.run)
-	b.wg.Go(func() { b.pacer.run(b) })
+	b.wg.Go(func() { b.retrier.run(b) })
 	b.wg.Go(b.reconcileGroups)
 	b.wg.Add(1)
 	go b.parking.run()

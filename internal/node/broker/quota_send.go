@@ -53,7 +53,7 @@ func (q *sendQueue) payQuotas(op *sendOp) bool {
 	b, t := q.c.b, op.throttle
 	now := b.since()
 	for ; len(t.unpaid) > 0; t.unpaid, t.turn = t.unpaid[1:], (quota.Turn{}) {
-		// The margin lets the pacer pass a send that has been charged before it expires.
+		// The margin lets the retrier pass a send that has been charged before it expires.
 		if wait := t.buckets.Advance(&t.turn, t.unpaid[0], t.cost(), t.deadline-now-10*store.RetryInterval); wait > 0 {
 			t.buckets.RecordThrottle(t.unpaid[0], wait)
 			q.c.markThrottled()
@@ -64,7 +64,7 @@ func (q *sendQueue) payQuotas(op *sendOp) bool {
 		}
 	}
 	if command.Abandoned(q.c.ctx) {
-		op.until = 1 // it fails at the pacer's next check
+		op.until = 1 // it fails at the retrier's next check
 		return false
 	}
 	q.endThrottle(op)
@@ -81,7 +81,7 @@ func (q *sendQueue) endThrottle(op *sendOp) {
 	op.throttle = nil
 }
 
-// enterThrottled sets the deadline of a throttled send. One that may not hold its memory fails at the pacer's next check, and so do the
+// enterThrottled sets the deadline of a throttled send. One that may not hold its memory fails at the retrier's next check, and so do the
 // throttled sends before it, because its memory is released only after their replies. It requires q.mu.
 func (q *sendQueue) enterThrottled(op *sendOp) {
 	if op.until = op.throttle.deadline; op.throttle.held {

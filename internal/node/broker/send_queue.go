@@ -33,7 +33,7 @@ import (
 // oldest. So nothing overtakes, whatever moves meanwhile.
 //
 // The mutex is held by the connection's goroutine, the partition's, the one that
-// reads replies of a node, and the pacer's, and never over anything that waits.
+// reads replies of a node, and the retrier's, and never over anything that waits.
 type sendQueue struct {
 	c       *Conn
 	part    *route.Partition
@@ -51,14 +51,14 @@ type sendQueue struct {
 	away       int     // on their way
 	back       bool    // some are coming back
 	pumping    bool    // a goroutine is submitting the waiting sends
-	watched    bool    // the pacer looks after the send queue
+	watched    bool    // the retrier looks after the send queue
 	call       *call   // what is on its way to another node
 	cursor     route.Cursor
-	refused    uint64 // the node that refused last; asked again by the pacer only
-	blind      int    // refusals that named no new leader, since the pacer's last check
+	refused    uint64 // the node that refused last; asked again by the retrier only
+	blind      int    // refusals that named no new leader, since the retrier's last check
 }
 
-// maxBlindForwards is how many nodes are tried in vain before a send waits for the pacer. Without a known leader each attempt goes to
+// maxBlindForwards is how many nodes are tried in vain before a send waits for the retrier. Without a known leader each attempt goes to
 // another replica, and a node that is leaving refuses its own attempts at once, so nothing else would end the loop.
 const maxBlindForwards = 3
 
@@ -253,7 +253,7 @@ type submitter uint8
 
 const (
 	byConnection submitter = iota // it may wait, and run the shard
-	byCallback                    // of a shard, a peer's reply or the pacer; it must not wait
+	byCallback                    // of a shard, a peer's reply or the retrier; it must not wait
 	byHelper                      // it was started to wait in place of a callback
 )
 
@@ -427,11 +427,11 @@ func (q *sendQueue) resolve(op *sendOp) route.Destination {
 	return dest
 }
 
-// watch makes the pacer check the send queue soon, and then until it has no work left.
+// watch makes the retrier check the send queue soon, and then until it has no work left.
 func (q *sendQueue) watch() {
 	if !q.watched {
 		q.watched = true
-		q.c.b.pacer.add(q)
+		q.c.b.retrier.add(q)
 	}
 }
 
@@ -528,7 +528,7 @@ func (q *sendQueue) flush() {
 }
 
 // tick looks after what waits and what is on its way elsewhere; called by the
-// pacer. False = there is nothing to look after any more.
+// retrier. False = there is nothing to look after any more.
 func (q *sendQueue) tick(now time.Duration, stranded bool) bool {
 	q.mu.Lock()
 	giveUp := q.c.ctx.Err() != nil || stranded && q.away == 0

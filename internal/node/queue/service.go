@@ -42,7 +42,7 @@ type Service struct {
 	tasks         *task.Group
 	holdsIsolated atomic.Pointer[func(ShareMember) bool] // nil without a Kafka listener
 
-	registry       queueRegistry
+	registry       queueTable
 	usage          ownerUsage                      // of the account groups
 	timetableUsage ownerUsage                      // of the account schedules
 	due            *task.Pending[*store.Partition] // for checkQueues

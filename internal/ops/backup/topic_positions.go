@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/clients/redrive"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -18,7 +18,7 @@ type consumerKey struct {
 	name string
 }
 
-var replayConsumerKey = consumerKey{kind: wire.ConsumerSingle, id: wire.XXH32([]byte(replay.DefaultConsumer))}
+var replayConsumerKey = consumerKey{kind: wire.ConsumerSingle, id: wire.XXH32([]byte(redrive.DefaultConsumer))}
 
 // position is a committed offset in the same form for all kinds of consumers.
 type position struct {

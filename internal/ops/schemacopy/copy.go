@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 )
 
 const (
@@ -26,7 +26,7 @@ type Result struct {
 }
 
 // Run copies versions and configs. It restores the target's modes even if it fails or ctx ends.
-func Run(ctx context.Context, from, to *schemaregistry.Registry) (*Result, error) {
+func Run(ctx context.Context, from, to *registryclient.Client) (*Result, error) {
 	source, err := readSnapshot(ctx, from)
 	if err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
@@ -35,7 +35,7 @@ func Run(ctx context.Context, from, to *schemaregistry.Registry) (*Result, error
 	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
-	mode, err := to.Mode(ctx, schemaregistry.Global)
+	mode, err := to.Mode(ctx, registryclient.Global)
 	if err != nil {
 		return nil, fmt.Errorf("read the target's mode: %w", err)
 	}
@@ -70,14 +70,14 @@ func Run(ctx context.Context, from, to *schemaregistry.Registry) (*Result, error
 }
 
 // apply runs the steps with the whole target in the mode IMPORT, so that it assigns no ids of its own meanwhile.
-func apply(ctx context.Context, to *schemaregistry.Registry, steps []step) (err error) {
+func apply(ctx context.Context, to *registryclient.Client, steps []step) (err error) {
 	m := modes{registry: to, seen: map[string]bool{}}
 	defer func() {
 		if failure := m.restore(context.WithoutCancel(ctx)); failure != nil { // each request has a timeout
 			err = errors.New(errors.Join(err, failure).Error()) // not to be taken for a mere cancellation
 		}
 	}()
-	if err := m.allowImport(ctx, schemaregistry.Global); err != nil {
+	if err := m.allowImport(ctx, registryclient.Global); err != nil {
 		return err
 	}
 	var refusals []string
@@ -87,10 +87,10 @@ func apply(ctx context.Context, to *schemaregistry.Registry, steps []step) (err 
 			return err
 		}
 		err := s.run(ctx)
-		switch e, _ := errors.AsType[*schemaregistry.Refusal](err); {
+		switch e, _ := errors.AsType[*registryclient.Refusal](err); {
 		case isInvalid(err): // one invalid schema must not keep the others from moving
 			refusals, incomplete[s.subject] = append(refusals, fmt.Sprintf("%s: %.300s", s.title, e.Message)), true
-		case incomplete[s.subject] && errors.Is(err, schemaregistry.ErrNotFound): // the deletion of a refused version
+		case incomplete[s.subject] && errors.Is(err, registryclient.ErrNotFound): // the deletion of a refused version
 		case err != nil:
 			return fmt.Errorf("%s: %w", s.title, err)
 		}
@@ -104,7 +104,7 @@ func apply(ctx context.Context, to *schemaregistry.Registry, steps []step) (err 
 
 // modes changes the modes of a registry temporarily.
 type modes struct {
-	registry *schemaregistry.Registry
+	registry *registryclient.Client
 	seen     map[string]bool
 	previous []savedMode
 }
@@ -123,10 +123,10 @@ func (m *modes) allowImport(ctx context.Context, subject string) error {
 		m.previous = append(m.previous, savedMode{subject, mode}) // first, because a request that fails may have taken effect
 		// A request that is abandoned could take effect after the mode has been restored.
 		err = m.registry.SetMode(context.WithoutCancel(ctx), subject, importMode)
-	case subject == schemaregistry.Global:
+	case subject == registryclient.Global:
 		err = errors.New("it has no modes, so it cannot keep the ids")
 	}
-	if e, refused := errors.AsType[*schemaregistry.Refusal](err); refused && e.Status == http.StatusMethodNotAllowed {
+	if e, refused := errors.AsType[*registryclient.Refusal](err); refused && e.Status == http.StatusMethodNotAllowed {
 		err = errors.New("it does not support that mode, so it cannot keep the ids")
 	}
 	if err != nil {
@@ -147,7 +147,7 @@ func (m *modes) restore(ctx context.Context) (failures error) {
 }
 
 func scope(subject string) string {
-	if subject == schemaregistry.Global {
+	if subject == registryclient.Global {
 		return "the target"
 	}
 	return "subject " + subject

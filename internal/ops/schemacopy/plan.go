@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 )
 
 // step is one change of the target.
@@ -31,7 +31,7 @@ type difference struct {
 }
 
 // compare reads the target.
-func compare(ctx context.Context, source *snapshot, to *schemaregistry.Registry) (*difference, error) {
+func compare(ctx context.Context, source *snapshot, to *registryclient.Client) (*difference, error) {
 	target, err := readSnapshot(ctx, to)
 	if err != nil {
 		return nil, fmt.Errorf("read the target: %w", err)
@@ -54,7 +54,7 @@ func compare(ctx context.Context, source *snapshot, to *schemaregistry.Registry)
 	return d, nil
 }
 
-func plan(source, target *snapshot, lacksGUID map[key]bool, to *schemaregistry.Registry) (steps []step) {
+func plan(source, target *snapshot, lacksGUID map[key]bool, to *registryclient.Client) (steps []step) {
 	versions := source.ordered()
 	configs := maps.Clone(target.configs)
 	referenced := map[key]bool{}
@@ -95,12 +95,12 @@ func plan(source, target *snapshot, lacksGUID map[key]bool, to *schemaregistry.R
 // onByDefault is the only field of a config whose absence means true.
 const onByDefault = "validateNewSchemas"
 
-func configSteps(source, target *snapshot, to *schemaregistry.Registry) (steps []step) {
+func configSteps(source, target *snapshot, to *registryclient.Client) (steps []step) {
 	for _, subject := range slices.Sorted(maps.Keys(source.configs)) {
 		want, have := maps.Clone(source.configs[subject]), target.configs[subject]
 		// The target may not know a field that the source reports with its default.
 		maps.DeleteFunc(want, func(name string, value any) bool {
-			return name != onByDefault && covers(nil, value) && covers(nil, have[name]) && covers(nil, source.configs[schemaregistry.Global][name])
+			return name != onByDefault && covers(nil, value) && covers(nil, have[name]) && covers(nil, source.configs[registryclient.Global][name])
 		})
 		if !covers(have, want) || want[onByDefault] == false && have[onByDefault] != false {
 			set := func(ctx context.Context) error { return setConfig(ctx, to, subject, want) }
@@ -138,7 +138,7 @@ func surplusSettings(source, target *snapshot) (warnings []string) {
 func isEmpty(value any) bool { return value == "" || covers(nil, value) }
 
 // setConfig sets the fields that the target accepts, even if it refuses others.
-func setConfig(ctx context.Context, to *schemaregistry.Registry, subject string, fields map[string]any) error {
+func setConfig(ctx context.Context, to *registryclient.Client, subject string, fields map[string]any) error {
 	refusal := to.SetConfig(ctx, subject, fields)
 	if !isInvalid(refusal) {
 		return refusal
@@ -153,7 +153,7 @@ func setConfig(ctx context.Context, to *schemaregistry.Registry, subject string,
 
 // isInvalid reports whether a registry has refused the content of a request.
 func isInvalid(err error) bool {
-	e, refused := errors.AsType[*schemaregistry.Refusal](err)
+	e, refused := errors.AsType[*registryclient.Refusal](err)
 	return refused && e.Status == http.StatusUnprocessableEntity
 }
 
@@ -181,7 +181,7 @@ func covers(have, want any) bool {
 }
 
 // checkConflicts fails if the target uses the id or the number of one of the versions for something else.
-func checkConflicts(ctx context.Context, versions []*version, target *snapshot, to *schemaregistry.Registry) error {
+func checkConflicts(ctx context.Context, versions []*version, target *snapshot, to *registryclient.Client) error {
 	byID := map[int32]*version{}
 	for _, v := range target.ordered() {
 		byID[v.ID] = v
@@ -206,12 +206,12 @@ func checkConflicts(ctx context.Context, versions []*version, target *snapshot, 
 
 // sameSchema compares a version of the target with one of the source. Each registry formats schemas in its own way, so the target decides
 // if the texts differ.
-func sameSchema(ctx context.Context, to *schemaregistry.Registry, have, want *version) (bool, error) {
+func sameSchema(ctx context.Context, to *registryclient.Client, have, want *version) (bool, error) {
 	if reflect.DeepEqual(have.Content(), want.Content()) {
 		return true, nil
 	}
 	found, err := to.Find(ctx, have.Subject, want, true)
-	if errors.Is(err, schemaregistry.ErrNotFound) || isInvalid(err) {
+	if errors.Is(err, registryclient.ErrNotFound) || isInvalid(err) {
 		return false, nil
 	}
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 )
 
-type version = schemaregistry.Version
+type version = registryclient.Version
 
 // key identifies a version.
 type key struct {
@@ -28,11 +28,11 @@ func (k key) String() string { return fmt.Sprintf("version %d of %s", k.number, 
 // snapshot is the content of a registry's default context.
 type snapshot struct {
 	subjects map[string][]*version     // ascending
-	configs  map[string]map[string]any // by subject, or schemaregistry.Global
+	configs  map[string]map[string]any // by subject, or registryclient.Global
 	skipped  []string                  // subjects of other contexts, which have their own ids
 }
 
-func readSnapshot(ctx context.Context, r *schemaregistry.Registry) (*snapshot, error) {
+func readSnapshot(ctx context.Context, r *registryclient.Client) (*snapshot, error) {
 	names, err := r.AllSubjects(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list the subjects: %w", err)
@@ -42,14 +42,14 @@ func readSnapshot(ctx context.Context, r *schemaregistry.Registry) (*snapshot, e
 		return nil, fmt.Errorf("list the aliases: %w", err)
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(append(names, aliases...))))
-	global, err := r.Config(ctx, schemaregistry.Global)
+	global, err := r.Config(ctx, registryclient.Global)
 	if err != nil {
 		return nil, fmt.Errorf("global config: %w", err)
 	}
-	s := &snapshot{subjects: map[string][]*version{}, configs: map[string]map[string]any{schemaregistry.Global: global}}
+	s := &snapshot{subjects: map[string][]*version{}, configs: map[string]map[string]any{registryclient.Global: global}}
 	var mu sync.Mutex // guards the maps
 	readers, ctx := errgroup.WithContext(ctx)
-	readers.SetLimit(schemaregistry.MaxRequests)
+	readers.SetLimit(registryclient.MaxRequests)
 	for _, name := range names {
 		if strings.HasPrefix(name, ":.") {
 			s.skipped = append(s.skipped, name)
@@ -101,7 +101,7 @@ func (s *snapshot) ordered() (all []*version) {
 	addUpTo = func(subject string, last int) {
 		for history := s.subjects[subject]; visited[subject] < len(history); {
 			v := history[visited[subject]]
-			if last != schemaregistry.Latest && v.Version > last {
+			if last != registryclient.Latest && v.Version > last {
 				return
 			}
 			visited[subject]++
@@ -112,7 +112,7 @@ func (s *snapshot) ordered() (all []*version) {
 		}
 	}
 	for _, subject := range slices.Sorted(maps.Keys(s.subjects)) {
-		addUpTo(subject, schemaregistry.Latest)
+		addUpTo(subject, registryclient.Latest)
 	}
 	return all
 }

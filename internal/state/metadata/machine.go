@@ -17,7 +17,7 @@ type Placement uint8
 const (
 	// Spread puts them evenly over the nodes: fewest preferred partitions of the topic, then of all, then the lowest replica id.
 	Spread Placement = iota
-	// LeaderPlacement puts them on the node that leads the metadata group at that moment, as the released server does.
+	// LeaderPlacement puts them on the node that leads the metadata group at that moment, as Iggy's server does.
 	LeaderPlacement
 )
 

@@ -301,7 +301,7 @@ func remembered(op wire.Operation) bool {
 	return op != wire.OpRegister && op != wire.OpLogout && !serverOperation(op)
 }
 
-// replyOperation is the value of an operation in the log and in the reply: released servers have these under others.
+// replyOperation is the value of an operation in the log and in the reply: Iggy's server has these under others.
 func replyOperation(op wire.Operation) wire.Operation {
 	switch op {
 	case wire.OpCreateTopic:

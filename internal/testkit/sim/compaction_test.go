@@ -29,7 +29,7 @@ var compactionMutations = []mutation{
 	{"leave the image in progress out of checkpoints", "state/partition/checkpoint.go", "s.image), s.building)", "s.image), nil)"},
 	{"keep the image after a purge", "state/partition/cut.go", "	p.setImage(nil)\n", ""},
 	{"give survivors the term of the pass", "state/compaction/scan.go", "r.Term, max(p.Now, 1)", "p.Term, max(p.Now, 1)"},
-	{"write no checkpoint after a pass", "replica/keeper.go", " || g.log.AwaitsCheckpoint()", ""},
+	{"write no checkpoint after a pass", "replica/tasks.go", " || g.log.AwaitsCheckpoint()", ""},
 }
 
 // TestMutationsOfCompaction plants each mutation and runs seeds until one fails. Without -plant all it only checks that they fit

@@ -29,7 +29,7 @@ func TestMoveKeepsWritesOfVoterThatMissedItsPromotion(t *testing.T) {
 		play(t, partitionGroup, nodes(1, 2), false, func(s *scene) {
 			s.move(nodes(1, 2), 3)
 			for _, id := range nodes(1, 2, 3) {
-				s.stallKeeper(id) // so no checkpoint has the promotion
+				s.stallTasks(id) // so no checkpoint has the promotion
 			}
 			s.move(nodes(1, 2, 3))
 			leader, cut := s.leader(s.g).n, s.node(3-s.leader(s.g).n.id)
@@ -274,7 +274,7 @@ func TestMoveOfTwoReplicasSurvivesLostDisk(t *testing.T) {
 		s.keepOld = true
 		s.move(nodes(1, 2), 3)
 		s.leadFrom(2)
-		s.stallKeeper(3) // so no checkpoint has the promotion
+		s.stallTasks(3) // so no checkpoint has the promotion
 		s.assign(s.g, nodes(2, 3))
 		var promoted *vfs.Mem
 		s.until("the demotion", func() bool {

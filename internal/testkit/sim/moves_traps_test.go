@@ -105,12 +105,12 @@ func (s *scene) refuseFiles(id uint64, text string) {
 	}
 }
 
-// stallKeeper keeps a node from writing checkpoints and from flushing in the background, until it restarts.
-func (s *scene) stallKeeper(id uint64) {
+// stallTasks keeps a node from writing checkpoints and from flushing in the background, until it restarts.
+func (s *scene) stallTasks(id uint64) {
 	n := s.node(id)
-	keeper := slices.IndexFunc(n.host.Workers(), func(w replica.Worker) bool { return w.Name == "keeper" })
-	s.until("the keeper's turn", func() bool { return !n.due[keeper] })
-	n.due[keeper] = true
+	checkpointer := slices.IndexFunc(n.host.Workers(), func(w replica.Worker) bool { return w.Name == "checkpointer" })
+	s.until("the checkpointer's turn", func() bool { return !n.due[checkpointer] })
+	n.due[checkpointer] = true
 }
 
 func (s *scene) expectNoLeadership(id uint64) {
@@ -158,7 +158,7 @@ func TestSurvivorWithOldCheckpointFillsEmptyVoters(t *testing.T) {
 func TestMoveNeedsNoVoteOfDeletedReplica(t *testing.T) {
 	for _, persisted := range []bool{true, false} {
 		play(t, partitionGroup, nodes(1), persisted, func(s *scene) {
-			s.stallKeeper(2)
+			s.stallTasks(2)
 			s.assign(s.g, nodes(2))
 			s.until("the deletion of the source", func() bool { return s.on(1) == nil })
 			s.node(2).cutPower()
@@ -357,7 +357,7 @@ func TestMoveStaysCancelledUnderLaggingLeader(t *testing.T) {
 
 func TestMoveElectsVoterThatMissedItsPromotion(t *testing.T) {
 	play(t, partitionGroup, nodes(1), true, func(s *scene) {
-		s.stallKeeper(2)
+		s.stallTasks(2)
 		s.move(nodes(1, 2))
 		s.node(1).slow = time.Hour // so that node 2 gets the longer log
 		s.writes(3)

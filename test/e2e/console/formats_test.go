@@ -6,18 +6,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestProduceWarnsOfASchema(t *testing.T) {
 	t.Parallel()
 	u := startConsole(t, whippettest.WithSchemaRegistry())
-	registry, err := schemaregistry.New(config.SchemaRegistry{URL: u.node.SchemaRegistryURL(), Timeout: patience})
+	registry, err := registryclient.New(config.SchemaRegistry{URL: u.node.SchemaRegistryURL(), Timeout: patience})
 	u.check(err)
 	defer registry.Close()
-	u.check(registry.Register(t.Context(), &schemaregistry.Version{Subject: "orders-value", Type: "AVRO", Schema: `"int"`}))
+	u.check(registry.Register(t.Context(), &registryclient.Version{Subject: "orders-value", Type: "AVRO", Schema: `"int"`}))
 	u.produceValues("orders", "text")
 	u.produceValues("other-subject", "\x00\x00\x00\x00\x01\x02")
 	u.produceValues("plain", "text")

@@ -77,7 +77,7 @@ func (f *recordFixture) startRegistry(t *testing.T) string {
 		}
 		Responses map[string]json.RawMessage
 	}
-	data, err := os.ReadFile("../../../internal/gateway/schemaregistry/testdata/vectors.json")
+	data, err := os.ReadFile("../../../internal/clients/registryclient/testdata/vectors.json")
 	if err == nil {
 		err = json.Unmarshal(data, &recorded)
 	}

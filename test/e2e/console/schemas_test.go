@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/clients/registryclient"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -15,7 +15,7 @@ func TestSchemaVersions(t *testing.T) {
 	b := launch(t)
 	node := whippettest.Start(t, whippettest.WithSchemaRegistry(), whippettest.WithConfig(func(c *server.Config) { c.HTTP.WebUI = true }))
 	p := b.open(t, node.URL()+"/ui", 1280, 900)
-	registry, err := schemaregistry.New(config.SchemaRegistry{URL: node.SchemaRegistryURL(), Timeout: patience})
+	registry, err := registryclient.New(config.SchemaRegistry{URL: node.SchemaRegistryURL(), Timeout: patience})
 	p.check(err)
 	defer registry.Close()
 	var unchanged string
@@ -28,7 +28,7 @@ func TestSchemaVersions(t *testing.T) {
 		`{"name":"total","type":"long"}` + unchanged + `,{"name":"note","type":"string","default":"<b>The customer has left no note.</b>"}`,
 	} {
 		schema := `{"type":"record","name":"Order","fields":[` + fields + `]}`
-		p.check(registry.Register(t.Context(), &schemaregistry.Version{Subject: "orders-value", Type: "AVRO", Schema: schema}))
+		p.check(registry.Register(t.Context(), &registryclient.Version{Subject: "orders-value", Type: "AVRO", Schema: schema}))
 	}
 	p.logIn(whippettest.Username, whippettest.Password)
 	p.click("Schemas")

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/testseed"
 	"github.com/whippetmq/whippet/test/e2e/harness"
@@ -121,7 +121,7 @@ func restoreSnapshots(l *load) []*machine {
 func (l *load) replaceDivergedNodes() {
 	harness.Eventually(l.t, 3*harness.Patience, "a healthy cluster", func(ctx context.Context) error {
 		info, err := l.client.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
-		if err != nil || schema.ClusterHealthOf(info).Healthy {
+		if err != nil || apijson.ClusterHealthOf(info).Healthy {
 			return err
 		}
 		for _, m := range l.site.machines {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/testseed"
 	"github.com/whippetmq/whippet/test/e2e/harness"
 )
@@ -117,7 +117,7 @@ func (s soak) checkHealth(ctx context.Context, down []*machine) error {
 	if (err == nil) != (len(down) == 0) {
 		return mismatch
 	}
-	var health schema.ClusterHealth
+	var health apijson.ClusterHealth
 	_ = json.Unmarshal([]byte(stdout.String()), &health) // without a verdict, it names no node
 	for _, m := range down {
 		named := slices.Contains(health.NodesDown, m.Name)

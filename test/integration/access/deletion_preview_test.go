@@ -8,7 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -30,7 +30,7 @@ func TestPreviewCoversRemotePartitionsAndReportsUnreachableOnes(t *testing.T) {
 			f.With(1, func(ctx context.Context, c *client.Client) error {
 				reply, err := c.ConfigureKafkaTopic(ctx, q)
 				for _, want := range texts {
-					if err == nil && !strings.Contains(schema.DeletionOf(reply.Deletion, units.Size).Summary, want) {
+					if err == nil && !strings.Contains(apijson.DeletionOf(reply.Deletion, units.Size).Summary, want) {
 						t.Errorf("want %q, got %+v", want, reply.Deletion)
 					}
 				}

@@ -19,7 +19,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
@@ -106,7 +106,7 @@ func (in incident) diagnosisFor(c *client.Client) []wire.Diagnosis {
 }
 
 // expectWarning expects one kind, whose first case has some texts. A user who may only read servers must learn none of its names.
-func (in incident) expectWarning(after time.Duration, kind string, texts ...string) schema.Affected {
+func (in incident) expectWarning(after time.Duration, kind string, texts ...string) apijson.Affected {
 	in.T.Helper()
 	got := fleet.CaseOf(in.ExpectDiagnosis(after, kind), kind)
 	for _, text := range texts {
@@ -134,7 +134,7 @@ func (in incident) expectHiddenByDeny(group string) {
 	}
 }
 
-func (in incident) expectSince(a schema.Affected, began time.Time) {
+func (in incident) expectSince(a apijson.Affected, began time.Time) {
 	in.T.Helper()
 	if a.Since == nil || time.UnixMicro(int64(*a.Since)).Sub(began).Abs() > 20*time.Second {
 		in.T.Errorf("%+v does not begin at %v", a, began)
@@ -466,7 +466,7 @@ func TestHealthReportsTheCertificateOfAnotherNode(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				h := schema.ClusterHealthOf(info)
+				h := apijson.ClusterHealthOf(info)
 				if h.Healthy != healthy ||
 					!strings.Contains(fleet.CaseOf(h, "certificate").Text, "n2: the certificate of cluster.tls is valid only until") {
 					t.Errorf("want healthy = %v, and a warning: %+v", healthy, h)

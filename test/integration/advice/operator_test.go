@@ -13,7 +13,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
@@ -76,17 +76,17 @@ func (o *operator) whippet(line string) (output string) {
 }
 
 // health returns an unhealthy verdict without a diagnosis if the command prints none.
-func (o *operator) health() (h schema.ClusterHealth) {
+func (o *operator) health() (h apijson.ClusterHealth) {
 	_, stdout, _ := o.try("cluster health --json")
 	_ = json.Unmarshal([]byte(stdout), &h)
 	return h
 }
 
 // findings returns the cases of a kind.
-func (o *operator) findings(kind diagnosis.Kind) (found []schema.Affected) {
+func (o *operator) findings(kind diagnosis.Kind) (found []apijson.Affected) {
 	h := o.health()
 	if !h.Healthy && len(h.Diagnosis) == 0 {
-		return []schema.Affected{{Text: "the health check has failed"}}
+		return []apijson.Affected{{Text: "the health check has failed"}}
 	}
 	for _, d := range h.Diagnosis {
 		if d.Kind == string(kind) {
@@ -96,7 +96,7 @@ func (o *operator) findings(kind diagnosis.Kind) (found []schema.Affected) {
 	return found
 }
 
-func (o *operator) awaitFinding(kind diagnosis.Kind, text string) (found schema.Affected) {
+func (o *operator) awaitFinding(kind diagnosis.Kind, text string) (found apijson.Affected) {
 	o.T.Helper()
 	o.await(fmt.Sprintf("%s with %q", kind, text), func() bool {
 		for _, found = range o.findings(kind) {
@@ -110,7 +110,7 @@ func (o *operator) awaitFinding(kind diagnosis.Kind, text string) (found schema.
 }
 
 // readFinding expects that the printed commands are those in the finding's data, with the same warnings.
-func (o *operator) readFinding(a schema.Affected, steps *checklist) *guide {
+func (o *operator) readFinding(a apijson.Affected, steps *checklist) *guide {
 	o.T.Helper()
 	text := a.Text + " " + a.NextStep
 	var listed []string

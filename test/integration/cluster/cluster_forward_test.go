@@ -147,7 +147,7 @@ func routeRequest(stream, topic wire.Identifier, p uint32) *wire.GetPollRouting 
 	return &wire.GetPollRouting{PollMessages: *m}
 }
 
-// Without forwarding a node that is not the leader refuses, as a released server does.
+// Without forwarding a node that is not the leader refuses, as Iggy's server does.
 func TestClusterForwardingOff(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {

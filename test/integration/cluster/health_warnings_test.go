@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -26,7 +26,7 @@ func TestGrowingClusterWarnsOfTwoVotersAndStaysHealthy(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				health := schema.ClusterHealthOf(info)
+				health := apijson.ClusterHealthOf(info)
 				warned := strings.Contains(fleet.CaseOf(health, "two_voters").Text, "both n1 and n2 are needed")
 				if !health.Healthy || warned != (size == 2) {
 					t.Errorf("with %d nodes: %+v", size, health)

@@ -14,7 +14,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -220,7 +220,7 @@ func TestProbeHealthWithoutQuorum(t *testing.T) {
 			if _ = c.Close(); !errors.Is(err, want) {
 				t.Errorf("%q: got %v, want %v", login, err, want)
 			} else if err == nil {
-				if v := schema.ClusterHealthOf(info); v.Healthy || len(v.NodesDown) != 2 || v.OfflineCount != fleet.JoinPartitions {
+				if v := apijson.ClusterHealthOf(info); v.Healthy || len(v.NodesDown) != 2 || v.OfflineCount != fleet.JoinPartitions {
 					t.Errorf("%+v", v)
 				}
 			}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -40,14 +40,14 @@ func TestTrimAndHealthThroughEveryNode(t *testing.T) {
 			topic *wire.KafkaTopic
 			info  *wire.ClusterInfo
 		)
-		look := func() schema.ClusterHealth {
+		look := func() apijson.ClusterHealth {
 			f.With(1, func(ctx context.Context, c *client.Client) (err error) {
 				if topic, err = c.DescribeKafkaTopic(ctx, "s.t"); err == nil {
 					info, err = c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true, Node: "n2"})
 				}
 				return err
 			})
-			return schema.ClusterHealthOf(info)
+			return apijson.ClusterHealthOf(info)
 		}
 		current := func() bool {
 			return !slices.ContainsFunc(topic.Partitions, func(p wire.KafkaPartition) bool {
@@ -59,16 +59,16 @@ func TestTrimAndHealthThroughEveryNode(t *testing.T) {
 			t.Error("the details of a node have the cluster's secret")
 		}
 
-		down := schema.DescribedNodeOf(info, "n2").BrokerID
+		down := apijson.DescribedNodeOf(info, "n2").BrokerID
 		f.Kill(2)
 		f.Await("a report of the failure", func() bool {
 			health := look()
-			var degraded []schema.NamedPartition
+			var degraded []apijson.NamedPartition
 			for _, p := range topic.Partitions {
 				if slices.Contains(p.Replicas, down) != slices.Equal(p.Offline, []uint32{down}) || p.Leader == down {
 					return false
 				} else if len(p.InSync) == 2 {
-					degraded = append(degraded, schema.NamedPartition{Topic: "s.t", Partition: p.ID})
+					degraded = append(degraded, apijson.NamedPartition{Topic: "s.t", Partition: p.ID})
 				}
 			}
 			return !health.Healthy && slices.Equal(health.NodesDown, []string{"n2"}) && health.OfflineCount == 0 &&

@@ -4,7 +4,7 @@ package mutation
 var bugsOf030 = []bug{
 	// After a lost reply, the Go client repeats a purge in a session that does not remember it.
 	{"purge-repeated", []edit{
-		{"client/lane.go", "l.caps.replay", "(l.caps.replay || planted)"},
+		{"client/lane.go", "l.caps.resend", "(l.caps.resend || planted)"},
 	}},
 	// A node whose replica is suspended names no leader.
 	{"suspended-replica-hides-leader", []edit{

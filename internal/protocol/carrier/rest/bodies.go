@@ -3,7 +3,7 @@ package rest
 import (
 	"encoding/json"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -51,17 +51,17 @@ func topicBody(name string, o wire.Options) map[string]any {
 }
 
 // permissions of a request: it has empty lists where an answer has null.
-func permissions(p *wire.Permissions) *schema.Permissions {
-	v := schema.PermissionsOf(p)
+func permissions(p *wire.Permissions) *apijson.Permissions {
+	v := apijson.PermissionsOf(p)
 	if v == nil {
 		return nil
 	}
 	if v.Streams == nil {
-		v.Streams = map[uint32]*schema.StreamPermissions{}
+		v.Streams = map[uint32]*apijson.StreamPermissions{}
 	}
 	for _, s := range v.Streams {
 		if s.Topics == nil {
-			s.Topics = map[uint32]*schema.TopicPermissions{}
+			s.Topics = map[uint32]*apijson.TopicPermissions{}
 		}
 	}
 	return v

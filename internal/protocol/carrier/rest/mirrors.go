@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -13,21 +13,21 @@ func translateMirror(q wire.Request) (e exchange) {
 	refused := func(r wire.Refusal) wire.Reply { return &wire.Mirrors{Refusal: r} }
 	switch q := q.(type) {
 	case *wire.GetMirrors:
-		if e = get("/mirrors", as[schema.Mirrors]); q.Name != "" {
-			e = get(path("mirrors", q.Name), as[schema.Mirror])
+		if e = get("/mirrors", as[apijson.Mirrors]); q.Name != "" {
+			e = get(path("mirrors", q.Name), as[apijson.Mirror])
 		}
 	case *wire.PutMirror:
-		if e = create("/mirrors", schema.MirrorSettingsOf(q.Settings), readMirror); !q.Create {
+		if e = create("/mirrors", apijson.MirrorSettingsOf(q.Settings), readMirror); !q.Create {
 			e.method, e.path = http.MethodPut, path("mirrors", q.Settings.Name)
 		}
 	case *wire.ControlMirror:
-		body := schema.MirrorControl{Topics: q.Topics, AcceptGaps: q.AcceptGaps, DenyWrites: q.DenyWrites, Force: q.Force}
+		body := apijson.MirrorControl{Topics: q.Topics, AcceptGaps: q.AcceptGaps, DenyWrites: q.DenyWrites, Force: q.Force}
 		if e = create(path("mirrors", q.Name, string(q.Action)), body, readMirror); q.Action == wire.MirrorDelete {
 			e.method, e.path, e.body = http.MethodDelete, path("mirrors", q.Name), nil
 		}
 	case *wire.VerifyMirror:
-		body := schema.MirrorRange{Topic: q.Topic, Partition: q.Partition, From: q.From}
-		e = create(path("mirrors", q.Name, "verify"), body, as[schema.MirrorVerification])
+		body := apijson.MirrorRange{Topic: q.Topic, Partition: q.Partition, From: q.From}
+		e = create(path("mirrors", q.Name, "verify"), body, as[apijson.MirrorVerification])
 		refused = func(r wire.Refusal) wire.Reply { return &wire.VerifiedMirror{Refusal: r} }
 	}
 	e.refused = refused
@@ -39,7 +39,7 @@ func readMirror(answer []byte) (wire.Reply, error) {
 	if len(answer) == 0 {
 		return new(wire.Mirrors), nil
 	}
-	return as[schema.Mirror](answer)
+	return as[apijson.Mirror](answer)
 }
 
 // refusalWithReason returns the code and reason of an error response. It returns nil if the client has to react to the status instead, by

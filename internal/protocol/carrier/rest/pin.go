@@ -7,14 +7,14 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // findPin returns the HTTP request for the pin of an object.
 func findPin(o wire.Object) exchange {
 	e := find("/pin", func(answer []byte) (wire.Reply, error) {
-		var found schema.Pin
+		var found apijson.Pin
 		if err := json.Unmarshal(answer, &found); err != nil {
 			return nil, err
 		}

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -21,32 +21,32 @@ func translateQueue(q wire.Request) (e exchange, err error) {
 	done := func([]byte) (wire.Reply, error) { return new(wire.Queues), nil }
 	switch q := q.(type) {
 	case *wire.ReceiveMessages:
-		e = deliver(pathOf(q.QueueRef, "receive"), schema.Receive{
-			Count: q.Count, WaitMillis: q.WaitMillis, Acks: schema.AcknowledgementsOf(q.Acks),
+		e = deliver(pathOf(q.QueueRef, "receive"), apijson.Receive{
+			Count: q.Count, WaitMillis: q.WaitMillis, Acks: apijson.AcknowledgementsOf(q.Acks),
 		})
 		return e, err
 	case *wire.AcknowledgeMessages:
-		e = deliver(pathOf(q.QueueRef, "acknowledge"), schema.Acknowledge{Acks: schema.AcknowledgementsOf(q.Acks)})
+		e = deliver(pathOf(q.QueueRef, "acknowledge"), apijson.Acknowledge{Acks: apijson.AcknowledgementsOf(q.Acks)})
 		return e, err
 	case *wire.ListScheduledMessages:
-		e = get(pathOf(q.QueueRef, "scheduled"), as[schema.ScheduledPage])
-		e.query = url.Values{"after": {schema.ScheduleCursor(q.After)}, "limit": {strconv.FormatUint(uint64(q.Limit), 10)}}
+		e = get(pathOf(q.QueueRef, "scheduled"), as[apijson.ScheduledPage])
+		e.query = url.Values{"after": {apijson.ScheduleCursor(q.After)}, "limit": {strconv.FormatUint(uint64(q.Limit), 10)}}
 		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ScheduledMessages{Refusal: r} }
 		e.namesPartitions = true
 		return e, err
 	case *wire.CancelScheduledMessages:
-		e = create(pathOf(q.QueueRef, "cancel"), schema.CancelScheduledOf(q), as[schema.Canceled])
+		e = create(pathOf(q.QueueRef, "cancel"), apijson.CancelScheduledOf(q), as[apijson.Canceled])
 		e.refused = func(r wire.Refusal) wire.Reply { return &wire.CanceledMessages{Refusal: r} }
 		e.namesPartitions = true
 		return e, err
 	case *wire.GetQueues:
 		switch {
 		case q.AllTopics:
-			e = get("/queues", as[schema.Queues])
+			e = get("/queues", as[apijson.Queues])
 		case q.Name == "":
-			e = get(topicPath(q.Stream, q.Topic, "queues"), as[schema.Queues])
+			e = get(topicPath(q.Stream, q.Topic, "queues"), as[apijson.Queues])
 		default:
-			e = get(pathOf(q.QueueRef), as[schema.Queue])
+			e = get(pathOf(q.QueueRef), as[apijson.Queue])
 		}
 	case *wire.PutQueue:
 		e = exchange{method: http.MethodPut, path: pathOf(q.QueueRef), body: map[string]any{"name": q.Name, "configs": q.Configs}, read: done}
@@ -56,7 +56,7 @@ func translateQueue(q wire.Request) (e exchange, err error) {
 			e.method, e.path = http.MethodPost, topicPath(q.Stream, q.Topic, "queues")
 		}
 	case *wire.ResetQueue:
-		e = create(pathOf(q.QueueRef, "reset"), schema.QueueResetOf(q.QueuePosition), done)
+		e = create(pathOf(q.QueueRef, "reset"), apijson.QueueResetOf(q.QueuePosition), done)
 	case *wire.DeleteQueue:
 		e = exchange{method: http.MethodDelete, path: pathOf(q.QueueRef), read: done}
 	}
@@ -65,7 +65,7 @@ func translateQueue(q wire.Request) (e exchange, err error) {
 }
 
 func deliver(path string, body any) exchange {
-	e := create(path, body, schema.ParseDeliveries)
+	e := create(path, body, apijson.ParseDeliveries)
 	e.refused = func(r wire.Refusal) wire.Reply { return &wire.Deliveries{Refusal: r} }
 	return e
 }

@@ -5,8 +5,8 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -18,30 +18,30 @@ func translate(q wire.Request) (exchange, error) {
 	case *wire.GetPin:
 		return findPin(q.Object), nil
 	case *wire.GetStats:
-		return get("/stats", as[schema.Stats]), nil
+		return get("/stats", as[apijson.Stats]), nil
 	case *wire.DescribeOptions:
 		return get("/options/"+map[wire.OptionScope]string{wire.ScopeTopic: "topic", wire.ScopeStream: "stream", wire.ScopeUser: "user"}[q.Scope],
-			as[schema.Catalog]), nil
+			as[apijson.Catalog]), nil
 	case *wire.GetSnapshot:
-		return exchange{method: http.MethodPost, path: "/snapshot", body: schema.SnapshotOf(q), read: func(b []byte) (wire.Reply, error) {
+		return exchange{method: http.MethodPost, path: "/snapshot", body: apijson.SnapshotOf(q), read: func(b []byte) (wire.Reply, error) {
 			return &wire.Snapshot{ZIP: b}, nil
 		}}, nil
 	case *wire.GetClusterMetadata:
-		return get("/cluster/metadata", as[schema.Roster]), nil
+		return get("/cluster/metadata", as[apijson.Roster]), nil
 	case *wire.GetClients:
-		return get("/clients", as[schema.Clients]), nil
+		return get("/clients", as[apijson.Clients]), nil
 	case *wire.GetClient:
-		return find(path("clients", q.ClientID), as[schema.ClientDetails]), nil
+		return find(path("clients", q.ClientID), as[apijson.ClientDetails]), nil
 	case *wire.LogoutUser:
 		return remove("/users/logout"), nil
 	case *wire.GetUsers:
-		return get("/users", as[schema.Users]), nil
+		return get("/users", as[apijson.Users]), nil
 	case *wire.GetUser:
-		return find(path("users", q.User), as[schema.UserDetails]), nil
+		return find(path("users", q.User), as[apijson.UserDetails]), nil
 	case *wire.CreateUser:
 		return create("/users", map[string]any{
 			"username": q.Username, "password": q.Password, "status": q.Status.String(), "permissions": permissions(q.Permissions),
-		}, as[schema.UserDetails]), nil
+		}, as[apijson.UserDetails]), nil
 	case *wire.UpdateUser:
 		b := map[string]any{"username": q.Username, "options": texts(q.Options)}
 		if q.Status != nil {
@@ -58,9 +58,9 @@ func translate(q wire.Request) (exchange, error) {
 	case *wire.GetScrub, *wire.StartScrub:
 		return translateScrub(q), nil
 	case *wire.GetPersonalAccessTokens:
-		return get("/personal-access-tokens", as[schema.Tokens]), nil
+		return get("/personal-access-tokens", as[apijson.Tokens]), nil
 	case *wire.CreatePersonalAccessToken:
-		return create("/personal-access-tokens", map[string]any{"name": q.Name, "expiry": q.Expiry}, as[schema.RawToken]), nil
+		return create("/personal-access-tokens", map[string]any{"name": q.Name, "expiry": q.Expiry}, as[apijson.RawToken]), nil
 	case *wire.DeletePersonalAccessToken:
 		return remove(path("personal-access-tokens", q.Name)), nil
 	case *wire.GetObjectStore, *wire.GetTieredTopics, *wire.GetTieredTopic, *wire.VerifyTier, *wire.ClaimObjectStore:
@@ -74,11 +74,11 @@ func translate(q wire.Request) (exchange, error) {
 func translateTopic(q wire.Request) (exchange, error) {
 	switch q := q.(type) {
 	case *wire.GetStreams:
-		return get("/streams", as[schema.Streams]), nil
+		return get("/streams", as[apijson.Streams]), nil
 	case *wire.GetStream:
-		return find(path("streams", q.Stream), as[schema.StreamDetails]), nil
+		return find(path("streams", q.Stream), as[apijson.StreamDetails]), nil
 	case *wire.CreateStream:
-		return create("/streams", map[string]string{"name": q.Name}, as[schema.StreamDetails]), nil
+		return create("/streams", map[string]string{"name": q.Name}, as[apijson.StreamDetails]), nil
 	case *wire.UpdateStream:
 		return update(path("streams", q.Stream), map[string]any{"name": q.Name, "options": texts(q.Options)}), nil
 	case *wire.DeleteStream:
@@ -86,9 +86,9 @@ func translateTopic(q wire.Request) (exchange, error) {
 	case *wire.PurgeStream:
 		return remove(path("streams", q.Stream, "purge")), nil
 	case *wire.GetTopics:
-		return get(path("streams", q.Stream, "topics"), as[schema.Topics]), nil
+		return get(path("streams", q.Stream, "topics"), as[apijson.Topics]), nil
 	case *wire.GetTopic:
-		return find(topicPath(q.Stream, q.Topic), as[schema.TopicDetails]), nil
+		return find(topicPath(q.Stream, q.Topic), as[apijson.TopicDetails]), nil
 	case *wire.CreateTopic:
 		b := topicBody(q.Name, q.Options)
 		b["partitions_count"] = q.PartitionsCount
@@ -97,7 +97,7 @@ func translateTopic(q wire.Request) (exchange, error) {
 				b[name] = missing
 			}
 		}
-		return create(path("streams", q.Stream, "topics"), b, as[schema.TopicDetails]), nil
+		return create(path("streams", q.Stream, "topics"), b, as[apijson.TopicDetails]), nil
 	case *wire.UpdateTopic:
 		return update(topicPath(q.Stream, q.Topic), topicBody(q.Name, q.Options)), nil
 	case *wire.DeleteTopic:
@@ -115,11 +115,11 @@ func translateTopic(q wire.Request) (exchange, error) {
 		e.query = url.Values{"segments_count": {number(q.SegmentsCount)}}
 		return e, nil
 	case *wire.GetConsumerGroups:
-		return get(topicPath(q.Stream, q.Topic, "consumer-groups"), as[schema.Groups]), nil
+		return get(topicPath(q.Stream, q.Topic, "consumer-groups"), as[apijson.Groups]), nil
 	case *wire.GetConsumerGroup:
-		return find(topicPath(q.Stream, q.Topic, "consumer-groups", q.Group), as[schema.GroupDetails]), nil
+		return find(topicPath(q.Stream, q.Topic, "consumer-groups", q.Group), as[apijson.GroupDetails]), nil
 	case *wire.CreateConsumerGroup:
-		return create(topicPath(q.Stream, q.Topic, "consumer-groups"), map[string]string{"name": q.Name}, as[schema.GroupDetails]), nil
+		return create(topicPath(q.Stream, q.Topic, "consumer-groups"), map[string]string{"name": q.Name}, as[apijson.GroupDetails]), nil
 	case *wire.DeleteConsumerGroup:
 		return remove(topicPath(q.Stream, q.Topic, "consumer-groups", q.Group)), nil
 	}
@@ -129,18 +129,18 @@ func translateTopic(q wire.Request) (exchange, error) {
 func translateMessages(q wire.Request) (exchange, error) {
 	switch q := q.(type) {
 	case *wire.SendMessages:
-		body := schema.AppendProduce(make([]byte, 0, 128+len(q.Batch)*3/2), q)
-		return create(topicPath(q.Stream, q.Topic, "messages"), body, as[schema.Confirmations]), nil
+		body := apijson.AppendProduce(make([]byte, 0, 128+len(q.Batch)*3/2), q)
+		return create(topicPath(q.Stream, q.Topic, "messages"), body, as[apijson.Confirmations]), nil
 	case *wire.PollMessages:
-		e := get(topicPath(q.Stream, q.Topic, "messages"), as[schema.Polled])
+		e := get(topicPath(q.Stream, q.Topic, "messages"), as[apijson.Polled])
 		e.query = url.Values{
-			"consumer_id": {consumerID(q.Consumer)}, "kind": {schema.StrategyName(q.Strategy.Kind)},
+			"consumer_id": {consumerID(q.Consumer)}, "kind": {apijson.StrategyName(q.Strategy.Kind)},
 			"value": {strconv.FormatUint(q.Strategy.Value, 10)},
 			"count": {number(q.Count)}, "auto_commit": {strconv.FormatBool(q.AutoCommit)}, "partition_id": {number(q.Partition.ID)},
 		}
 		return single(e, q.Consumer)
 	case *wire.GetConsumerOffset:
-		e := find(topicPath(q.Stream, q.Topic, "consumer-offsets"), as[schema.Offset])
+		e := find(topicPath(q.Stream, q.Topic, "consumer-offsets"), as[apijson.Offset])
 		e.query = url.Values{"consumer_id": {consumerID(q.Consumer)}, "partition_id": {number(q.Partition.ID)}}
 		return single(e, q.Consumer)
 	case *wire.StoreConsumerOffset:
@@ -158,11 +158,11 @@ func translateMessages(q wire.Request) (exchange, error) {
 		*wire.ListScheduledMessages, *wire.CancelScheduledMessages:
 		return translateQueue(q)
 	case *wire.InitTransactor:
-		return transact("/transactions/init", schema.TransactorOf(q.ID, q.Current)), nil
+		return transact("/transactions/init", apijson.TransactorOf(q.ID, q.Current)), nil
 	case *wire.CommitTransaction:
-		return transact("/transactions", schema.AppendCommitTransaction(nil, q)), nil
+		return transact("/transactions", apijson.AppendCommitTransaction(nil, q)), nil
 	case *wire.ResolveTransaction:
-		return transact("/transactions/resolve", schema.TransactorOf(q.ID, &q.Producer)), nil
+		return transact("/transactions/resolve", apijson.TransactorOf(q.ID, &q.Producer)), nil
 	case *wire.GetMe, *wire.FlushUnsavedBuffer, *wire.JoinConsumerGroup, *wire.LeaveConsumerGroup, *wire.SyncConsumerGroup:
 		return exchange{}, wire.ErrFeatureUnavailable
 	}
@@ -193,7 +193,7 @@ func create(path string, body any, read reader) exchange {
 }
 
 func transact(path string, body any) exchange {
-	return exchange{method: http.MethodPost, path: path, body: body, read: as[schema.TransactionResult], transactional: true}
+	return exchange{method: http.MethodPost, path: path, body: body, read: as[apijson.TransactionResult], transactional: true}
 }
 
 func update(path string, body any) exchange {

@@ -3,7 +3,7 @@ package rest
 import (
 	"net/url"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -11,10 +11,10 @@ import (
 func translateScrub(q wire.Request) (e exchange) {
 	switch q := q.(type) {
 	case *wire.GetScrub:
-		e = get("/cluster/scrub", as[schema.ScrubStatus])
+		e = get("/cluster/scrub", as[apijson.ScrubStatus])
 		e.query = url.Values{"node": {q.Node}}
 	case *wire.StartScrub:
-		e = create("/cluster/scrub", schema.ScrubOptions(*q), as[schema.ScrubStatus])
+		e = create("/cluster/scrub", apijson.ScrubOptions(*q), as[apijson.ScrubStatus])
 	}
 	e.refused = func(r wire.Refusal) wire.Reply { return &wire.ScrubStatus{Refusal: r} }
 	return e

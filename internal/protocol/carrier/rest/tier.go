@@ -3,7 +3,7 @@ package rest
 import (
 	"net/url"
 
-	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -11,20 +11,20 @@ import (
 func translateTier(q wire.Request) (e exchange) {
 	switch q := q.(type) {
 	case *wire.GetTieredTopics:
-		e = get("/tier/topics", as[schema.TieredTopics])
+		e = get("/tier/topics", as[apijson.TieredTopics])
 	case *wire.GetTieredTopic:
-		e = get(topicPath(q.Stream, q.Topic, "tier"), as[schema.TieredTopic])
+		e = get(topicPath(q.Stream, q.Topic, "tier"), as[apijson.TieredTopic])
 	case *wire.GetObjectStore:
-		if e = get("/tier", as[schema.CountedStore]); q.CountUnreferenced {
+		if e = get("/tier", as[apijson.CountedStore]); q.CountUnreferenced {
 			e.query = url.Values{"unreferenced": {"true"}}
 		}
 		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ObjectStore{Refusal: r} }
 	case *wire.ClaimObjectStore:
-		e = create("/tier/claim", schema.ClaimOptions(*q), as[schema.StoreClaim])
+		e = create("/tier/claim", apijson.ClaimOptions(*q), as[apijson.StoreClaim])
 		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ClaimedObjectStore{Refusal: r} }
 	case *wire.VerifyTier:
-		body := schema.TierRange{Partition: q.Partition, From: q.From, Deep: q.Deep}
-		e = create(topicPath(q.Stream, q.Topic, "tier", "verify"), body, as[schema.TierVerification])
+		body := apijson.TierRange{Partition: q.Partition, From: q.From, Deep: q.Deep}
+		e = create(topicPath(q.Stream, q.Topic, "tier", "verify"), body, as[apijson.TierVerification])
 		e.refused = func(r wire.Refusal) wire.Reply { return &wire.VerifiedTier{Refusal: r} }
 	}
 	return e

@@ -1,0 +1,40 @@
+package redrive
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/protocol/keyhash"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Topic is an existing topic.
+type Topic struct {
+	Stream, Topic wire.Identifier
+	// Name is what errors and warnings call it. Path is stream/topic.
+	Name, Path string
+	Details    *wire.TopicDetails
+}
+
+// Cursor selects the records of a poll. It commits nothing.
+type Cursor struct {
+	Partition uint32
+	Consumer  wire.Consumer
+	Strategy  wire.PollingStrategy
+	Count     uint32
+}
+
+// Cluster makes the requests of a replay.
+type Cluster interface {
+	// Find returns the topic with the names in a dead letter's headers.
+	Find(ctx context.Context, stream, topic string) (Topic, error)
+	// FindByID returns a topic without details if it is gone, or if the user may not see it.
+	FindByID(ctx context.Context, stream, topic uint32) (Topic, error)
+	// Poll returns records that the caller may keep.
+	Poll(ctx context.Context, t Topic, at Cursor) ([]wire.MessageView, error)
+	// Send returns once the records, which form one batch, are acknowledged.
+	Send(ctx context.Context, t Topic, to wire.Partitioning, messages []wire.Message) error
+	// Commit makes a consumer continue at the offset next.
+	Commit(ctx context.Context, t Topic, consumer wire.Consumer, partition uint32, next uint64) error
+	// SampleKeys reads the newest keys. unread is the error of a partition that is missing from the sample.
+	SampleKeys(ctx context.Context, t Topic) (_ keyhash.Sample, unread error)
+}
