@@ -59,7 +59,7 @@ func parseImport(in io.Reader, p importParser) error {
 	for lines.Scan() {
 		number++
 		var err error
-		if line := textfile.Trim(lines.Text()); !utf8.ValidString(line) {
+		if line := strings.TrimSpace(lines.Text()); !utf8.ValidString(line) {
 			err = errors.New("not UTF-8")
 		} else if line != "" && !strings.HasPrefix(line, "#") {
 			err = p.parseLine(number, line)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -59,12 +61,23 @@ func asPowerShell(text string) string {
 	return string(b)
 }
 
+func savedByPowerShell(t *testing.T, text string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "export.txt")
+	if err := os.WriteFile(name, []byte(asPowerShell(text)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
 func TestImportFromKafka(t *testing.T) {
 	t.Parallel()
 	i := newImporter(t)
 	i.run("acl import - --dry-run", kafkaACLs, exitOK, "Would add 9 ACLs\n")
 	i.run("acl import testdata/kafka-acls.txt", "", exitOK, "Added 9 ACLs\n", "the ACL in line 19 has no effect")
-	i.run("acl import -", asPowerShell("ACLs for principal `User:shop`\n"+kafkaACLs+kafkaACLs), exitOK, "Added 0 ACLs (9 already existed)")
+	repeated := "ACLs for principal `User:shop`\n" + kafkaACLs + kafkaACLs
+	i.run("acl import -", "\uFEFF"+strings.ReplaceAll(repeated, "\n", "\r\n"), exitOK, "Added 0 ACLs (9 already existed)")
+	i.run("acl import "+savedByPowerShell(t, repeated), "", exitOK, "Added 0 ACLs (9 already existed)")
 	if got := i.run("acl list -l list", "", exitOK); got != `TOPIC|LITERAL|*|User:monitor|2001:db8:0:0:0:0:0:1|DESCRIBE|ALLOW
 TOPIC|LITERAL|orders|User:*|10.0.0.7|ALL|DENY
 TOPIC|LITERAL|orders|User:CN=billing,OU=Finance,O=Acme\, Inc,C=US|*|READ|ALLOW
@@ -81,7 +94,8 @@ DELEGATION_TOKEN|LITERAL|*|Group:ops|*|DESCRIBE|ALLOW
 
 	i.run("quota import - --dry-run", kafkaQuotas, exitOK, "Would set 11 quotas")
 	i.run("quota list --json", "", exitOK, "[]\n")
-	i.run("quota import -", asPowerShell(kafkaQuotas+kafkaQuotas), exitOK, "Set 11 quotas", `the SCRAM password of "shop" (line 4)`)
+	i.run("quota import "+savedByPowerShell(t, kafkaQuotas+kafkaQuotas), "", exitOK, "Set 11 quotas",
+		`the SCRAM password of "shop" (line 4)`)
 	if got := i.run("quota list -l list", "", exitOK); got != `-|<default>|-|controller_mutation_rate|5
 -|bob's app|-|consumer_byte_rate|2048
 <default>|-|-|producer_byte_rate|1024

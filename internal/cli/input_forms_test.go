@@ -52,7 +52,7 @@ func TestInputForms(t *testing.T) {
 	run(0, "1M: M is read as months", "topic create s month2 1 --set message_expiry=1M")
 	run(0, "1M: M is read as months", "message poll s t 0 --timestamp 1M")
 	run(0, "", "cluster wait --limit 1d")
-	run(0, "password ends with a newline", "user create bob secret\n")
+	run(0, "password begins or ends with white space", "user create bob secret\n")
 	run(0, "", "me --connect "+node.ConnectionString()+"?tls=Off")
 	run(2, "tls must be true or false", "me --connect "+node.ConnectionString()+"?tls=required")
 	run(0, "", "me --json=On --quiet=off")

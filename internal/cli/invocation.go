@@ -14,7 +14,6 @@ import (
 	"github.com/charmbracelet/x/term"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/wire"
@@ -62,7 +61,7 @@ func (inv *invocation) start(kctx *kong.Context) error {
 	if inv.input.File, err = connect.ReadProperties(inv.globals.CommandConfig); err != nil {
 		return err
 	}
-	inv.stdin = bufio.NewReaderSize(textfile.NewReader(newInterruptible(inv.ctx, inv.Stdin)), 64<<10)
+	inv.stdin = bufio.NewReaderSize(newInterruptible(inv.ctx, inv.Stdin), 64<<10)
 	inv.times = timesFor(inv.Name, interactive(inv.Stdout))
 	inv.warnOfAmbiguities(kctx)
 	if inv.globals.Debug == "" {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/json"
@@ -264,8 +265,10 @@ func parseOffsets(text []byte) (file offsetsFile, _ error) {
 		return parseOffsetsJSON(text)
 	}
 	separator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`,;"`, r) } // none is part of a Kafka name
-	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
-		line, _, _ = strings.Cut(line, "#")
+	lines := bufio.NewScanner(bytes.NewReader(text))
+	lines.Buffer(nil, len(text)+1)
+	for number := 1; lines.Scan(); number++ {
+		line, _, _ := strings.Cut(lines.Text(), "#")
 		fields := strings.FieldsFunc(line, separator)
 		if len(fields) == 0 || len(file.positions) == 0 && strings.EqualFold(strings.Join(fields, " "), "topic partition offset") {
 			continue
@@ -278,9 +281,9 @@ func parseOffsets(text []byte) (file offsetsFile, _ error) {
 				continue
 			}
 		}
-		return offsetsFile{}, fmt.Errorf("line %d must be TOPIC PARTITION OFFSET, got %.80q", i+1, line)
+		return offsetsFile{}, fmt.Errorf("line %d must be TOPIC PARTITION OFFSET, got %.80q", number, line)
 	}
-	return file, nil
+	return file, lines.Err()
 }
 
 func parseOffsetsJSON(text []byte) (file offsetsFile, _ error) {

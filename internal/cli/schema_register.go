@@ -93,10 +93,10 @@ func (a *schemaFileArgs) read(inv *invocation) (string, error) {
 		return "", err
 	case !utf8.Valid(text): // the request would replace the bytes
 		return "", errors.New("it is not UTF-8: save it as UTF-8")
-	case textfile.Trim(string(text)) == "":
+	case strings.TrimSpace(string(text)) == "":
 		return "", errors.New("it is empty")
 	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), nil
+	return strings.ReplaceAll(string(text), "\r\n", "\n"), nil
 }
 
 type schemaRegisterCmd struct {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -11,11 +12,14 @@ var errInterrupted = errors.New("interrupted")
 
 // interruptible reads until its context ends, also when the reader behind it waits for a terminal or a pipe. Nothing can
 // end such a wait: the goroutine of the last read stays until the input says something or the process ends.
+//
+// It drops the UTF-8 byte order mark of a redirected file, and changes nothing else.
 type interruptible struct {
 	ctx context.Context
 	r   io.Reader
 
 	buf   []byte
+	begun bool            // a read has returned
 	ready chan readResult // of the read that is under way, nil = none
 	data  []byte          // read and not handed out
 	err   error           // behind data
@@ -54,6 +58,10 @@ func (i *interruptible) Read(p []byte) (int, error) {
 		case res := <-i.ready:
 			i.ready = nil
 			i.data, i.err = i.buf[:res.n], res.err
+			if !i.begun {
+				i.data = bytes.TrimPrefix(i.data, []byte("\uFEFF"))
+			}
+			i.begun = true
 		case <-i.ctx.Done():
 		}
 	}

@@ -54,7 +54,7 @@ func awaitText(ctx context.Context, file string) (string, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
-		if text := textfile.Trim(string(b)); text != "" {
+		if text := strings.TrimSpace(string(b)); text != "" {
 			return text, nil
 		}
 		if !clock.Sleep(ctx, 10*time.Millisecond) {

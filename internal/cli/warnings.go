@@ -10,7 +10,6 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/wire"
@@ -79,8 +78,8 @@ func (inv *invocation) durationArgs(kctx *kong.Context) (texts []string) {
 
 // warnOfStray checks a password that is about to be set.
 func (inv *invocation) warnOfStray(password string) {
-	if stray := textfile.Stray(password); stray != "" {
-		inv.warn("the password %s, which is part of it", stray)
+	if strings.TrimSpace(password) != password {
+		inv.warn("the password begins or ends with white space, which is part of it")
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
 )
 
@@ -39,7 +38,7 @@ func (in *Input) Server() (o client.Options, err error) {
 	case !told && !in.Given[w.address.flag]:
 	case o.Transport == client.HTTP:
 		o.Addresses = make([]string, 1)
-		o.Addresses[0], secure, err = fromURL(textfile.Trim(w.address.value))
+		o.Addresses[0], secure, err = fromURL(strings.TrimSpace(w.address.value))
 	case o.Transport == client.TCP && in.NamesBootstrapServer():
 		o.Addresses, secure, err = hostList(option{"brokers", w.address.value})
 	default:
@@ -96,7 +95,7 @@ var listenerPrefix = regexp.MustCompile(`^(?i:(?:SASL_)?(?:PLAINTEXT|(SSL)))://`
 
 // hostList parses comma-separated addresses. secure reports that one of them has a prefix such as SASL_SSL://.
 func hostList(o option) (addresses []string, secure bool, err error) {
-	for _, address := range units.SplitList(textfile.Trim(o.value)) {
+	for _, address := range units.SplitList(strings.TrimSpace(o.value)) {
 		if m := listenerPrefix.FindStringSubmatch(address); m != nil {
 			address, secure = address[len(m[0]):], secure || m[1] != ""
 		}
@@ -147,7 +146,7 @@ var withoutLogin = regexp.MustCompile(`^(?:([\w+]+://)([^@?]+(?:\?\w+=[^@]*)?)|(
 
 // HasLogin reports whether there is a connection string with credentials.
 func HasLogin(connect string) bool {
-	return connect != "" && !withoutLogin.MatchString(textfile.Trim(connect))
+	return connect != "" && !withoutLogin.MatchString(strings.TrimSpace(connect))
 }
 
 // ParseString is [client.ParseConnectionString], but the credentials are optional, and without them also the scheme.
@@ -155,7 +154,7 @@ func ParseString(connect string) (client.Options, error) {
 	if connect == "" {
 		return client.Options{}, badUsage("the connection string is empty: is %s set?", Variable)
 	}
-	m := withoutLogin.FindStringSubmatch(textfile.Trim(connect))
+	m := withoutLogin.FindStringSubmatch(strings.TrimSpace(connect))
 	if m != nil {
 		connect = cmp.Or(m[1], "iggy://") + "none@" + m[2] + m[3]
 	}

@@ -82,7 +82,7 @@ func issuerOf(all map[string]textfile.Property) tokenIssuer {
 func (i tokenIssuer) fetchToken(ctx context.Context) (oauth.Auth, error) {
 	if u, err := url.Parse(i.url); err == nil && u.Scheme == "file" {
 		token, err := textfile.Read(cmp.Or(u.Path, u.Opaque))
-		return oauth.Auth{Token: textfile.Trim(string(token))}, err
+		return oauth.Auth{Token: strings.TrimSpace(string(token))}, err
 	}
 	request := oauthtoken.Request{URL: i.url, ClientID: i.clientID, Secret: i.secret, Scope: i.scope}
 	token, _, err := oauthtoken.Fetch(ctx, httpclient.New(nil, httpclient.SameOrigin), request)

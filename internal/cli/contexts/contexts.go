@@ -1,7 +1,6 @@
 package contexts
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -174,7 +173,7 @@ func (s Store) load() (map[string]Options, error) {
 	if err := toml.Unmarshal(b, &all); err != nil {
 		if syntax := (*toml.DecodeError)(nil); errors.As(err, &syntax) {
 			line, _ := syntax.Position()
-			err = fmt.Errorf("line %d: %s", line, cmp.Or(textfile.ExplainTOML(b, line), err.Error()))
+			err = fmt.Errorf("line %d: %w", line, err)
 		}
 		return nil, fmt.Errorf("read %s: %w", filepath.Join(s.Dir, contextsFile), err)
 	}
