@@ -65,7 +65,7 @@ func showNode(out *output.Printer, n apijson.DescribedNode) error {
 	out.Sheet(brokerSheet([]apijson.NodeInfo{n.NodeInfo}, n))
 	d := n.Details
 	if d == nil {
-		return fmt.Errorf("node %s did not report its details: it is down, or runs an older release", n.Name)
+		return fmt.Errorf("node %s did not report its details: it is down or did not respond", n.Name)
 	}
 	if out.JSON {
 		return nil
@@ -125,11 +125,7 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	}
 	v := apijson.ClusterHealthOf(info)
 	inv.out.Details("Property", "Value", healthRows(v, inv.out.Terse), v)
-	lines := diagnosisLines(info.Health.Diagnosis)
-	if len(lines) == 0 {
-		lines = findingLines(v.Findings) // of a server before 0.5.0
-	}
-	for _, line := range lines {
+	for _, line := range diagnosisLines(info.Health.Diagnosis) {
 		inv.out.Line("%s", line)
 	}
 	switch {
@@ -181,21 +177,6 @@ func diagnosisLines(all []wire.Diagnosis) (lines []string) {
 		if more := int(d.Count) - len(shown); more > 0 {
 			lines = append(lines, fmt.Sprintf("  and %d more", more))
 		}
-	}
-	return lines
-}
-
-// findingLines describes the first findings.
-func findingLines(findings []apijson.HealthFinding) (lines []string) {
-	for _, f := range findings[:min(len(findings), mostPartitionsShown)] {
-		where := f.Node
-		if f.Partition != nil {
-			where = healthPartitionName(*f.Partition) + " on " + f.Node
-		}
-		lines = append(lines, where+": "+f.Problem)
-	}
-	if more := len(findings) - len(lines); more > 0 {
-		lines = append(lines, fmt.Sprintf("and %d more; --json lists them", more))
 	}
 	return lines
 }

@@ -68,7 +68,7 @@ func nodeList(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// placementFailed is failed for the commands that older servers lack.
+// placementFailed is failed for the commands that Iggy's server and the HTTP transport lack.
 func placementFailed(err error, format string, args ...any) error {
 	if noExtension(err) {
 		err = fmt.Errorf("the server does not support this; it requires Whippet 0.2 and a TCP, QUIC or WebSocket connection (%w)", err)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
-	"github.com/whippetmq/whippet/wire"
 )
 
 func TestServerCompressionOption(t *testing.T) {
@@ -37,10 +36,6 @@ func TestServerCompressionOption(t *testing.T) {
 		if _, out := runLine(t.Context(), connect, step[0]); !strings.Contains(out, step[1]) {
 			t.Errorf("%s: %s", step[0], out)
 		}
-	}
-	sent := wire.Options{{Key: wire.OptCompressionType, Value: wire.StringValue("zstd")}}
-	if err := explainCreateOptions(wire.ErrFeatureUnavailable, sent); !strings.Contains(err.Error(), "until every node has been upgraded") {
-		t.Errorf("during an upgrade: %v", err)
 	}
 }
 

@@ -91,7 +91,7 @@ func showKafkaGroup(inv *invocation, conn *client.Client, t topicArgs, r *reader
 }
 
 // positionAsKafka replaces positions by those that Kafka's tools would choose: the log start rather than 0, and by the timestamps of
-// the records rather than by their append time. An older server cannot tell, and the positions stay.
+// the records rather than by their append time. Over HTTP the server cannot tell, and the positions stay.
 func (c *consumerResetCmd) positionAsKafka(inv *invocation, conn *client.Client, positions []nextView) error {
 	seek := wire.SeekKafkaGroup{Name: c.Consumer.text, DryRun: true, To: wire.SeekStart, Topics: make([]wire.KafkaPartitions, 1)}
 	if c.Time != nil {

@@ -68,7 +68,7 @@ func TestDroppedScheduleOfASilentPartitionIsUnknown(t *testing.T) {
 		Partitions: []wire.QueuePartition{
 			{ID: 0, QueueCounts: wire.QueueCounts{Backlog: 5}, Activity: wire.QueueActivity{Known: true, Scheduled: 2}},
 			{ID: 1, Unavailable: true},
-			{ID: 2, QueueCounts: wire.QueueCounts{Backlog: 1}}, // as before cluster version 15
+			{ID: 2, QueueCounts: wire.QueueCounts{Backlog: 1}}, // without a report of its activity
 		},
 	}
 	const unknown = "[this may drop scheduled records of queue q on s/t, and their number is unknown: partition %d has not reported it]"

@@ -60,10 +60,6 @@ func explainOptionConflict(err error, sent, stored wire.Options) error {
 	if name, pinned := sent.Get(metadata.OptKafkaName); pinned && errors.Is(err, wire.ErrTopicNameAlreadyExists) {
 		return fmt.Errorf("%w, or another topic has the Kafka name %q", err, name.String())
 	}
-	isSetting := func(o wire.Option) bool { return metadata.IsSetting(o.Key) }
-	if i := slices.IndexFunc(sent, isSetting); i >= 0 && errors.Is(err, wire.ErrFeatureUnavailable) {
-		return fmt.Errorf("%w: option %q %s", err, sent[i].Key, metadata.NeedsUpgrade)
-	}
 	policy, _ := slices.Concat(sent, stored).Get(wire.OptCleanupPolicy)
 	_, expiry := sent.Get(wire.OptMessageExpiry)
 	_, size := sent.Get(wire.OptMaxTopicSize)

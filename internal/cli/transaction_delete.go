@@ -1,11 +1,5 @@
 package cli
 
-import (
-	"errors"
-
-	"github.com/whippetmq/whippet/wire"
-)
-
 type transactionDeleteCmd struct {
 	transactionArg `embed:""`
 	confirmFlag    `embed:""`
@@ -25,10 +19,7 @@ func (c *transactionDeleteCmd) Run(inv *invocation) error {
 	if err := c.confirm(inv, "Delete transactional id %s of user %q?", idText(c.ID), t.User); err != nil {
 		return err
 	}
-	switch err := inv.conn.DeleteTransactionalID(inv.ctx, t.Transaction); {
-	case errors.Is(err, wire.ErrFeatureUnavailable), errors.Is(err, wire.ErrInvalidCommand):
-		return &advisedError{"this cluster cannot delete transactional ids", "Upgrade all nodes to Whippet 0.4 or later."}
-	case err != nil:
+	if err := inv.conn.DeleteTransactionalID(inv.ctx, t.Transaction); err != nil {
 		return c.failed(err, "delete")
 	}
 	inv.out.Done(struct {
