@@ -28,19 +28,19 @@ const (
 	fifthRelease = "7aa29869"
 )
 
-var record = flag.String("record", "", "record this checkout as the release with the given commit")
+var recordAs = flag.String("record", "", "record this checkout as the release with the given commit")
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // TestRecord writes the baselines and fixtures of a release.
 func TestRecord(t *testing.T) {
-	if *record == "" {
+	if *recordAs == "" {
 		t.Skip("needs -record")
 	}
 	binary, err := testbin.Variant{Release: true}.Build("cmd/whippet") // a recording must have real password hashes
 	must(t, err)
 	t.Setenv(harness.BinaryVariable, binary)
-	dir := filepath.Join("testdata", *record)
+	dir := filepath.Join("testdata", *recordAs)
 	must(t, os.Mkdir(dir, 0o755)) // fails for a release that is already recorded
 	recordAPI(t, dir)
 	recordSurfaces(t, dir)
