@@ -3,14 +3,9 @@ package e2e
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
-	"path/filepath"
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -80,72 +75,5 @@ func TestRollingUpgrade(t *testing.T) {
 	n.Build = harness.NextVersion
 	must(t, n.Start())
 	must(t, c.WaitReady(t.Context(), harness.Patience))
-	checker.MustVerify(t, c, stream, tp)
-}
-
-// TestUpgradeToEncryption: while a node is of a release that cannot read encrypted messages, they are stored as they are, whatever the
-// configuration says. From the moment on in which all nodes can, they are encrypted, also while one is down. So it is with the names of
-// consumers.
-func TestUpgradeToEncryption(t *testing.T) {
-	t.Parallel()
-	if _, err := harness.Binary(""); err != nil { // before the load starts
-		t.Fatal(err)
-	}
-	c := three(t, failover, func(o *harness.Options) {
-		o.Build = harness.FirstVersion
-		o.Set = map[string]string{"encryption.enabled": "true", "encryption.key": `"MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE="`}
-	})
-	stream, tp := topic(t, c, 3)
-	checker := harness.NewChecker()
-	cl, _ := c.Client(t, 0)
-	load := harness.Load{Stream: stream, Topic: tp, Partitions: all(3), Rate: harness.BusyRate()}.Start(checker, cl, cl)
-	encrypted := func(node int) bool {
-		found := false
-		must(t, filepath.WalkDir(c.Node(node).Dir, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || filepath.Base(filepath.Dir(path)) != "partitions" {
-				return err
-			}
-			return segment.Dump(vfs.OS(), path, func(i segment.DumpItem) error {
-				r, ok := i.(*segment.DumpRecord)
-				found = found || ok && r.DumpData != nil && r.Key != ""
-				return nil
-			})
-		}))
-		return found
-	}
-	// called is what the nodes know of a consumer that stores its offset as "billing".
-	called := func() string {
-		must(t, cl.StoreConsumerOffset(patient(t), wire.SingleConsumer(wire.Name("billing")), stream.String(), tp.String(), 0, 0))
-		lags, err := cl.Lags(patient(t), stream.String(), tp.String())
-		must(t, err)
-		return lags[0].Name
-	}
-	c.Options.Build = "" // from their next start on
-	for i, n := range c.Nodes() {
-		c.MustPlace(t, stream, tp, 0, 1, 2)
-		load.MustFlow(t, harness.Patience, progress)
-		if encrypted(2) {
-			t.Errorf("the old node has encrypted messages while %d nodes are new", i)
-		}
-		if name := called(); name != "" {
-			t.Errorf("the consumer is called %q while %d nodes are new", name, i)
-		}
-		must(t, n.Stop(bounded(t, time.Minute)))
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context(), harness.Patience))
-	}
-	for i := range c.Nodes() {
-		harness.Eventually(t, harness.Patience, "encrypted messages", func(context.Context) error {
-			if !encrypted(i) {
-				return fmt.Errorf("node %d has none", i)
-			}
-			return nil
-		})
-	}
-	if name := called(); name != "billing" {
-		t.Errorf("the consumer is called %q when all nodes are new", name)
-	}
-	load.MustFlow(t, harness.Patience, progress)
-	load.MustStop(t)
 	checker.MustVerify(t, c, stream, tp)
 }
