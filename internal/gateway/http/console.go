@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"embed"
 	"encoding/base64"
+	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
@@ -16,7 +17,8 @@ import (
 	"sync"
 )
 
-// The console is a page of plain files, which asks the routes of this package for all that it shows.
+// The console is a page of plain files, which asks the routes of this package for all that it shows. Below app.js, its scripts are
+// in three layers, each of which imports only itself and those after it: pages, widgets (views and dialogs), and lib.
 //
 //go:embed console
 var consoleFiles embed.FS
@@ -32,6 +34,16 @@ type consoleFile struct {
 	plain, packed []byte
 }
 
+// withPreloads lists all modules in the page. A browser would otherwise need a round trip for each level of imports.
+func withPreloads(page []byte) []byte {
+	modules, _ := fs.Glob(consoleFiles, "console/*/*.js") // the pattern is valid
+	var links []byte
+	for _, name := range modules {
+		links = fmt.Appendf(links, "<link rel=\"modulepreload\" href=%q>\n", strings.TrimPrefix(name, "console/"))
+	}
+	return bytes.Replace(page, []byte("<!-- preloads -->"), bytes.TrimSpace(links), 1)
+}
+
 // readConsole compresses the files on first use.
 var readConsole = sync.OnceValues(func() (map[string]*consoleFile, error) {
 	files := map[string]*consoleFile{}
@@ -42,6 +54,9 @@ var readConsole = sync.OnceValues(func() (map[string]*consoleFile, error) {
 		b, err := consoleFiles.ReadFile(name)
 		if err != nil {
 			return err
+		}
+		if name == "console/index.html" {
+			b = withPreloads(b)
 		}
 		var packed bytes.Buffer
 		z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is a known one

@@ -14,9 +14,9 @@ import (
 func TestConsoleFormatsJSON(t *testing.T) {
 	runConsoleScript(t, `
 		import assert from 'node:assert/strict';
-		import { spans } from './highlight.js';
-		import { numberFormats } from './numbers.js';
-		import { asJSON } from './payload.js';
+		import { spans } from './widgets/highlight.js';
+		import { numberFormats } from './lib/numbers.js';
+		import { asJSON } from './lib/payload.js';
 		for (const [format, hex, text] of [['long', '8000000000000000', '-9223372036854775808'], ['integer', 'fffffffe', '-2'],
 			['short', '0100', '256'], ['float', '3dcccccd', '0.1'], ['double', '8000000000000000', '-0'], ['float', '7f800000', 'Infinity']]) {
 			assert.equal(numberFormats.get(format).read(Buffer.from(hex, 'hex')), text);

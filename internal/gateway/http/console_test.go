@@ -3,9 +3,6 @@ package http_test
 import (
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -67,44 +64,5 @@ func TestConsoleIsOffered(t *testing.T) {
 	}
 	if resp, _ := fetch(t, with.url+"/ui/../routes.go"); resp.StatusCode == 200 {
 		t.Error("a file beside the page is served")
-	}
-}
-
-// The page is whole: each module that one imports is there, and loaded with the page.
-// It asks no other host for anything, and makes no markup of text.
-func TestConsoleIsWhole(t *testing.T) {
-	t.Parallel()
-	files, err := filepath.Glob("console/*")
-	if err != nil || len(files) < 5 {
-		t.Fatal(files, err)
-	}
-	page, err := os.ReadFile("console/index.html")
-	if err != nil {
-		t.Fatal(err)
-	}
-	foreign := regexp.MustCompile(`https?://[a-z][^'"\s]*`)
-	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range foreign.FindAllString(string(b), -1) {
-			if m != "http://www.w3.org/2000/svg" {
-				t.Errorf("%s: %s", file, m)
-			}
-		}
-		for _, word := range []string{"innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval("} {
-			if strings.Contains(string(b), word) {
-				t.Errorf("%s uses %s", file, word)
-			}
-		}
-		if name := filepath.Base(file); strings.HasSuffix(name, ".js") && !strings.Contains(string(page), `"`+name+`"`) {
-			t.Errorf("index.html does not load %s", name)
-		}
-		for _, m := range regexp.MustCompile(`from '\./([^']+)'`).FindAllStringSubmatch(string(b), -1) {
-			if _, err := os.Stat("console/" + m[1]); err != nil {
-				t.Errorf("%s: %v", file, err)
-			}
-		}
 	}
 }

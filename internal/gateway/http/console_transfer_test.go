@@ -6,7 +6,7 @@ import "testing"
 func TestConsoleTellsSlowFromUnreachable(t *testing.T) {
 	runConsoleScript(t, `
 		import assert from 'node:assert/strict';
-		import { Slow, transfer } from './transfer.js';
+		import { Slow, transfer } from './lib/transfer.js';
 		let now = 0;
 		const timers = new Set();
 		const schedule = (repeats) => (call, ms) => [...timers.add({ call, at: now + ms, period: repeats ? ms : Infinity })].at(-1);

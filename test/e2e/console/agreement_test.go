@@ -62,7 +62,7 @@ func TestNodeAgreesWithHealth(t *testing.T) {
 	u := startConsole(t)
 	var node string
 	u.wait(someGreen)
-	u.check(u.eval(`import('./live.js').then(({live}) => live.nodes[0].name)`, &node))
+	u.check(u.eval(`import('./lib/live.js').then(({live}) => live.nodes[0].name)`, &node))
 	u.diagnose(`{kind: 'node_not_ready', node: ` + quote(node) + `}`)
 	u.wait(`row('Not ready') && ` + noneGreen)
 	u.visit("#/nodes/" + node)

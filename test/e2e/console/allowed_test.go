@@ -20,7 +20,8 @@ func (p *page) offers(titles ...string) {
 
 // viewAsAuditor may read everything by its permissions. ACLs let it configure one topic, and keep it from changing any group.
 func (u *kafkaUser) viewAsAuditor() {
-	u.check(u.eval(`import('./api.js').then((api) => api.change('POST', 'users', {username: 'auditor', password: 'secret-1', status: 'active',
+	u.check(u.eval(`import('./lib/api.js').then((api) => api.change('POST', 'users', {username: 'auditor', password: 'secret-1',
+		status: 'active',
 		permissions: {global: {read_servers: true, read_users: true, read_streams: true}}}))`, nil))
 	for _, acls := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Allow("User:auditor").Topics("007").Operations(kadm.OpAlterConfigs),

@@ -58,7 +58,7 @@ func (p *page) visit(hash string) {
 // refresh spares the wait for the next poll.
 func (p *page) refresh() {
 	p.t.Helper()
-	p.check(p.eval("import('./live.js').then((live) => live.poll())", nil))
+	p.check(p.eval("import('./lib/live.js').then((live) => live.poll())", nil))
 }
 
 func (p *page) heading(want string) {
@@ -409,7 +409,7 @@ func createUser(p *page) {
 // time of the transfer.
 func (p *page) awaitHistory() {
 	p.t.Helper()
-	p.wait(`(window.asking ??= import('./api.js').then((api) => api.get('activity/history')).then(({traffic, lag}) => {
+	p.wait(`(window.asking ??= import('./lib/api.js').then((api) => api.get('activity/history')).then(({traffic, lag}) => {
 		const old = ({age}) => age > 5e6;
 		window.sampled = traffic.filter(old).some(({rates}) => rates?.received > 0) && lag.filter(old).some(({messages}) => messages > 0);
 	}).finally(() => setTimeout(() => delete window.asking, 200))) && window.sampled`)
@@ -426,7 +426,7 @@ func failover(t *testing.T, c *localnode.Cluster, p *page) {
 	p.do("Page.reload", nil)
 	p.wait(`!window.sampled && /[1-9]/.test(document.querySelector('.chart dd').innerText)`)
 	var restored bool
-	p.check(p.eval(`import('./live.js').then(({live}) => ['received', 'p99', 'lag'].every((key) =>
+	p.check(p.eval(`import('./lib/live.js').then(({live}) => ['received', 'p99', 'lag'].every((key) =>
 		live.history.some((point) => point.time < performance.timeOrigin && point[key] > 0)))`, &restored))
 	if !restored {
 		t.Error("the charts have no points from before the page was loaded")

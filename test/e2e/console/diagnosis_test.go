@@ -84,7 +84,7 @@ func (u *kafkaUser) diagnose(cases ...string) {
 func (u *kafkaUser) reportHealth(arguments string) {
 	u.t.Helper()
 	u.respond("/cluster/health", arguments)
-	u.check(u.eval(`import('./health.js').then((health) => health.expireHealth())`, nil))
+	u.check(u.eval(`import('./lib/health.js').then((health) => health.expireHealth())`, nil))
 	u.refresh()
 }
 
@@ -122,7 +122,7 @@ func (u *kafkaUser) viewBlockedGroup() {
 }
 
 func (u *kafkaUser) viewOfflineTopic() {
-	u.respond("/activity/streams", `(await (await import('./api.js')).get('activity/streams?include=pin&policy=true')).map((stream) => (
+	u.respond("/activity/streams", `(await (await import('./lib/api.js')).get('activity/streams?include=pin&policy=true')).map((stream) => (
 		{...stream, topics: stream.topics.map((topic) => ({...topic, primaries: [-1]}))}))`)
 	u.respond("/kafka/group/trend", `{state: 'unknown'}`)
 	u.diagnose(`{kind: 'partition_offline', topic: '` + parcels + `'}`)

@@ -46,7 +46,7 @@ func TestKafkaGroupActionsCountRecords(t *testing.T) {
 	u.cells("orders", "0", "1", "5", "skips 2")
 	u.click("Cancel")
 
-	u.respond("/kafka/group", `await (await import('./api.js')).get('kafka/group?name=billing').then((group) => (
+	u.respond("/kafka/group", `await (await import('./lib/api.js')).get('kafka/group?name=billing').then((group) => (
 		{...group, lag: null, offsets: group.offsets.map((offset) => ({...offset, lag: null}))}))`)
 	u.says("Total lag\nunknown")
 	u.openDialog("Delete group")
@@ -147,7 +147,7 @@ func TestUserDeletionNamesItsQueues(t *testing.T) {
 	t.Parallel()
 	u := startConsole(t)
 	u.produceValues("jobs", "a", "b")
-	u.check(u.eval(`import('./api.js').then((api) => api.change('POST', 'users', {username: 'ann', password: 'secret-1', status: 'active',
+	u.check(u.eval(`import('./lib/api.js').then((api) => api.change('POST', 'users', {username: 'ann', password: 'secret-1', status: 'active',
 		permissions: {global: {manage_streams: true, poll_messages: true}}}))`, nil))
 	ann := connect(t, client.Options{Addresses: []string{u.node.Addr()}, Username: "ann", Password: "secret-1"})
 	u.check(ann.CreateQueue(t.Context(), "kafka", "jobs", "mail", client.QueueConfig{}))
@@ -164,7 +164,7 @@ func TestACLChangesNameTheQueuesThatTheyStop(t *testing.T) {
 	u := startConsole(t)
 	u.produceValues("jobs", "a")
 	u.produceValues("dead", "a")
-	u.check(u.eval(`import('./api.js').then((api) => api.change('POST', 'users', {username: 'ann', password: 'secret-1', status: 'active',
+	u.check(u.eval(`import('./lib/api.js').then((api) => api.change('POST', 'users', {username: 'ann', password: 'secret-1', status: 'active',
 		permissions: {global: {manage_streams: true, poll_messages: true}}}))`, nil))
 	ann := connect(t, client.Options{Addresses: []string{u.node.Addr()}, Username: "ann", Password: "secret-1"})
 	u.check(ann.CreateQueue(t.Context(), "kafka", "jobs", "mail", client.QueueConfig{DeadLetterTopic: "dead"}))

@@ -39,5 +39,5 @@ func (p *page) reload() {
 	p.check(p.eval(`window.stale = true`, nil))
 	p.do("Page.reload", nil)
 	p.wait(`!window.stale && document.readyState === 'complete'`)
-	p.check(p.eval(`import('./live.js').then(({live}) => { window.live = live; })`, nil))
+	p.check(p.eval(`import('./lib/live.js').then(({live}) => { window.live = live; })`, nil))
 }

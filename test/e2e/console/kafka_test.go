@@ -266,7 +266,8 @@ func (u *kafkaUser) viewAsReaderOfOneTopic() {
 	offsets.AddOffset("007", 0, 2, -1)
 	u.check(u.admin.CommitAllOffsets(u.t.Context(), "both", offsets))
 	u.visit("#/kafka-group?name=both")
-	u.check(u.eval(`import('./api.js').then((api) => api.change('POST', 'users', {username: 'reader', password: 'secret-1', status: 'active',
+	u.check(u.eval(`import('./lib/api.js').then((api) => api.change('POST', 'users', {username: 'reader', password: 'secret-1',
+		status: 'active',
 		permissions: {global: {}, streams: {0: {topics: {0: {read_topic: true}}}}}}))`, nil))
 	switchUser := func(to, password string) {
 		u.logOut()

@@ -34,7 +34,7 @@ func startSchedule(t *testing.T, partitions int32, ordered bool) *scheduleUser {
 	config := client.QueueConfig{DeadLetterTopic: "dead", AllowDelays: true, OrderByKey: ordered, LockDuration: time.Hour}
 	u.check(u.conn.CreateQueue(t.Context(), "kafka", "reminders", "mail", config))
 	u.queue = u.conn.Queue("kafka", "reminders", "mail")
-	u.check(u.eval(`import('./zone.js').then((zone) => zone.selectZone('UTC'))`, nil))
+	u.check(u.eval(`import('./lib/zone.js').then((zone) => zone.selectZone('UTC'))`, nil))
 	u.visit("#/topics/reminders/queue?name=mail")
 	return u
 }
@@ -223,7 +223,7 @@ func TestScheduleNeedsPermission(t *testing.T) {
 	u := startSchedule(t, 1, false)
 	u.send(u.reminder(0, "ann", "secret", time.Hour))
 	u.wait(`control('Cancel by key') && control('Cancel offset 0 of partition 0')`)
-	u.check(u.eval(`import('./api.js').then((api) => api.change('POST', 'users', {username: 'auditor', password: 'secret-1',
+	u.check(u.eval(`import('./lib/api.js').then((api) => api.change('POST', 'users', {username: 'auditor', password: 'secret-1',
 		status: 'active', permissions: {global: {read_streams: true}}}))`, nil))
 	for _, acls := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Allow("User:auditor").Groups("mail").Operations(kadm.OpDescribe),

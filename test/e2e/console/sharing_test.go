@@ -53,7 +53,7 @@ func (f *recordFixture) useSecondTab(t *testing.T) {
 		t.Errorf("the browser would add these cookies to the requests of other sites: %v", jar.Cookies)
 	}
 
-	const renew = `import('./api.js').then((api) => {
+	const renew = `import('./lib/api.js').then((api) => {
 		const now = Date.now;
 		Date.now = () => now() + 45 * 60e3;
 		window.renewal = api.refresh();

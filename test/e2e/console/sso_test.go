@@ -129,7 +129,7 @@ func TestPageBehindATLSProxyAsksOnlyTheProxy(t *testing.T) {
 	p.wait(storedSession + " !== null")
 	var asked []string
 	p.check(p.eval(`await (async () => {
-		const api = await import(new URL('api.js', location.href));
+		const api = await import(new URL('lib/api.js', location.href));
 		await api.resume();
 		const send = window.fetch, origins = [];
 		window.fetch = async (url, options) => {
@@ -171,7 +171,7 @@ func TestLoginThroughAProvider(t *testing.T) {
 	before := r.issuer.Requests("/token")
 	p.changeSession("renew: 0, expires: 0") // a sleep
 	for _, tab := range tabs {
-		tab.check(tab.eval(`void import('./live.js').then((live) => live.poll())`, nil))
+		tab.check(tab.eval(`void import('./lib/live.js').then((live) => live.poll())`, nil))
 	}
 	for _, tab := range tabs {
 		tab.wait(storedSession + ".expires > 0")

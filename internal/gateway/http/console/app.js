@@ -1,30 +1,30 @@
 // The console of a Whippet cluster. What it shows and does goes through the routes of docs/openapi.yaml, as the logged-in user.
 
-import { aclsPage } from './acls.js';
-import { ofStream, ofTopic, streamPattern, topicPattern } from './addressed.js';
-import { forgetAllowed, ifAllowed, refreshAllowed } from './allowed.js';
-import * as api from './api.js';
-import { connectionsPage } from './connections.js';
-import { h, name, text } from './dom.js';
-import { field, form, sentence, tell } from './form.js';
-import { consumerPage } from './group.js';
-import { groups } from './groups.js';
-import { kafkaGroupPage } from './kafka_group.js';
-import { live, start, stop, watch } from './live.js';
-import { mirrorPage, mirrorsPage } from './mirrors.js';
-import { nodePage } from './node.js';
-import { overview } from './overview.js';
-import { pagePath, pageQuery } from './query.js';
-import { queuePage, queuesPage } from './queues.js';
-import { quotasPage } from './quotas.js';
-import { schemas, schemasLink } from './schemas.js';
-import * as session from './session.js';
-import * as sso from './sso.js';
-import { stream } from './stream.js';
-import { topic } from './topic.js';
-import { topicsPage } from './topics.js';
-import { transactionPage, transactionsPage } from './transactions.js';
-import { password, users } from './users.js';
+import { aclsPage } from './pages/acls.js';
+import { ofStream, ofTopic, streamPattern, topicPattern } from './pages/addressed.js';
+import { forgetAllowed, ifAllowed, refreshAllowed } from './lib/allowed.js';
+import * as api from './lib/api.js';
+import { connectionsPage } from './pages/connections.js';
+import { h, name, text } from './lib/dom.js';
+import { field, form, sentence, tell } from './lib/form.js';
+import { consumerPage } from './pages/group.js';
+import { groups } from './pages/groups.js';
+import { kafkaGroupPage } from './pages/kafka_group.js';
+import { live, start, stop, watch } from './lib/live.js';
+import { mirrorPage, mirrorsPage } from './pages/mirrors.js';
+import { nodePage } from './pages/node.js';
+import { overview } from './pages/overview.js';
+import { pagePath, pageQuery } from './lib/query.js';
+import { queuePage, queuesPage } from './pages/queues.js';
+import { quotasPage } from './pages/quotas.js';
+import { schemas, schemasLink } from './pages/schemas.js';
+import * as session from './lib/session.js';
+import * as sso from './pages/sso.js';
+import { stream } from './pages/stream.js';
+import { topic } from './pages/topic.js';
+import { topicsPage } from './pages/topics.js';
+import { transactionPage, transactionsPage } from './pages/transactions.js';
+import { password, users } from './pages/users.js';
 
 const belowTopic = (rest) => new RegExp(`^${topicPattern}(?<rest>${rest.source})$`);
 

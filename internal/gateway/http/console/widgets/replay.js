@@ -1,0 +1,82 @@
+// The dialog that sends dead letters back to their topics.
+
+import * as api from '../lib/api.js';
+import { h, name, text } from '../lib/dom.js';
+import { dialog, sentence } from '../lib/form.js';
+import { number, plural } from '../lib/format.js';
+import { kafkaStream } from '../lib/names.js';
+
+const timeout = 60000; // milliseconds; the server ends a request after a few seconds, but finishes its last record
+const cliHint = 'The command “whippet queue replay” has more options.';
+
+/**
+ * @typedef {object} Replayed see docs/openapi.yaml
+ * @property {number} records
+ * @property {number} released
+ * @property {Object<string, number>} topics
+ * @property {number[]} end_offsets
+ * @property {string[]} warnings
+ * @property {boolean} complete
+ * @property {string} [problem]
+ */
+
+/** @param {string} path stream/topic */
+const topicName = (path) => (path.startsWith(`${kafkaStream}/`) ? path.slice(kafkaStream.length + 1) : path);
+
+/**
+ * @param {Replayed} plan
+ * @returns {string}
+ */
+function describePlan({ records, released, topics, warnings, complete, problem }) {
+  if (complete && records === 0) return 'There are no dead letters that have not been replayed.';
+  const cutOff = !complete && !problem;
+  const destinations = Object.entries(topics).map(([path, count]) => `${number(count)} to ${topicName(path)}`).join(', ');
+  return [
+    `This repeats ${cutOff ? 'at least ' : ''}${plural(records, 'record')}: ${destinations}.`,
+    cutOff && 'The total and any other destinations are unknown, because the count took too long.',
+    released > 0 && `It removes the invalid deliver-at of ${plural(released, 'record')}, for delivery at once.`,
+    ...warnings.map(sentence), problem && `It then stops at ${sentence(problem).replace(/^P/, 'p')}`,
+    (problem || warnings.length > 0) && cliHint,
+  ].filter(Boolean).join(' ');
+}
+
+/**
+ * replayDeadLetters counts the dead letters, and then replays no others than those that the topic had at that time.
+ * @param {object} topic the live data of the dead-letter topic
+ * @param {() => Promise<void>} reload
+ */
+export async function replayDeadLetters(topic, reload) {
+  const path = `streams/${topic.stream.id}/topics/${topic.id}/replay`;
+  const post = (body) => api.change('POST', path, body, [topic.pin], timeout);
+  const status = h('p', { class: 'warning', role: 'status' }, 'Counting the dead letters…');
+  /** @type {Replayed} */
+  let plan;
+  let replayed = 0;
+
+  async function act() {
+    let result;
+    do {
+      result = await post({ end_offsets: plan.end_offsets });
+      replayed += result.records;
+      text(status, `Replayed ${plural(replayed, 'record')} so far.`);
+      if (result.problem) throw new Error(`${sentence(result.problem)} ${cliHint}`);
+    } while (!result.complete && element.open);
+    await reload();
+    return `Replayed ${plural(replayed, 'record')}${result.complete ? '' : ', and stopped before the rest'}.`;
+  }
+
+  const element = dialog({
+    title: 'Replay the dead letters?', action: 'Replay', danger: true, fields: [status], act,
+    words: ['The records of ', name(topic.kafka_name || topic.name), ' go back to the topics that they came from, whichever queue ',
+      'rejected them. Every queue and group of those topics receives them again. The next replay continues where this one ends.'],
+  });
+  const submit = element.querySelector('button.danger');
+  submit.disabled = true;
+  try {
+    plan = await post({ dry_run: true });
+    text(status, describePlan(plan));
+    submit.disabled = plan.records === 0;
+  } catch (error) {
+    text(status, `The number of records is unknown. ${sentence(error.message)} ${cliHint}`);
+  }
+}
