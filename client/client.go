@@ -205,7 +205,7 @@ func (c *Client) Capabilities(ctx context.Context) (Capabilities, error) {
 	return Capabilities{
 		Whippet: k.whippet, Fence: k.barrier, Forwarding: k.forwarding, SendRight: k.sendRouting, Tickets: k.tickets, Await: k.await,
 		MaxInFlight: k.maxInFlight, RememberedIDs: k.remembered, MaxFrame: k.maxFrame,
-		ClusterID: k.cluster, NodeName: k.node, Compression: l.compression.offered.Load(),
+		ClusterID: k.cluster, NodeName: k.node, Compression: k.compression,
 	}, nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
@@ -155,17 +154,13 @@ func (c *Client) Lags(ctx context.Context, stream, topic string) ([]wire.Lag, er
 
 // ExternalGroupLags is Lags for the external groups of a topic (wire.ConsumerExternalGroup).
 func (c *Client) ExternalGroupLags(ctx context.Context, stream, topic string) ([]wire.Lag, error) {
-	all, err := c.lags(ctx, &wire.GetLags{Stream: ident(stream), Topic: ident(topic), External: true})
-	// An older server ignores the flag and lists the other consumers.
-	return slices.DeleteFunc(all, func(l wire.Lag) bool { return l.Kind != wire.ConsumerExternalGroup }), err
+	return c.lags(ctx, &wire.GetLags{Stream: ident(stream), Topic: ident(topic), External: true})
 }
 
 // KafkaGroupLags is Lags for the consumer groups of Kafka clients (wire.ConsumerKafkaGroup), in the partitions in which they have a
 // committed offset or an assignment. Without an offset, the lag is unknown: see [wire.Lag.Known].
 func (c *Client) KafkaGroupLags(ctx context.Context, stream, topic string) ([]wire.Lag, error) {
-	all, err := c.lags(ctx, &wire.GetLags{Stream: ident(stream), Topic: ident(topic), Kafka: true})
-	// An older server ignores the flag and lists the other consumers.
-	return slices.DeleteFunc(all, func(l wire.Lag) bool { return l.Kind != wire.ConsumerKafkaGroup }), err
+	return c.lags(ctx, &wire.GetLags{Stream: ident(stream), Topic: ident(topic), Kafka: true})
 }
 
 func (c *Client) lags(ctx context.Context, req *wire.GetLags) ([]wire.Lag, error) {

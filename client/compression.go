@@ -1,12 +1,9 @@
 package client
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
-	"sync/atomic"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
@@ -110,36 +107,4 @@ func checkCompressedPoll(reply []byte) (size int64, err error) {
 		size += compressed.PlainLength(batch)
 	}
 	return size, nil
-}
-
-// compressionSupport says whether a link's server accepts compressed batches. Unlike the other capabilities it can appear while the
-// link is open: when the last node of the cluster has been upgraded.
-type compressionSupport struct {
-	query   wire.Capabilities // as it was first asked; set before the link is shared
-	offered atomic.Bool
-	askedAt atomic.Int64 // age of the link at the last query
-}
-
-// recheckCompression asks a server that did not offer compression again, in the background and at most once per heartbeat interval.
-func (c *Client) recheckCompression(l *link) {
-	s := &l.compression
-	if s.offered.Load() || !l.caps.whippet {
-		return
-	}
-	now, last := int64(time.Since(l.started)), s.askedAt.Load()
-	if time.Duration(now-last) < c.o.HeartbeatInterval || !s.askedAt.CompareAndSwap(last, now) {
-		return
-	}
-	c.run(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, c.o.AttemptTimeout)
-		defer cancel()
-		got, err := l.roundTrip(ctx, call{op: wire.OpNonReplicated, code: wire.CodeCapabilities, meta: s.query.Append(nil)})
-		if err != nil {
-			return // a later send asks again
-		}
-		var reply wire.CapabilitiesReply
-		if payload, err := got.reply.Payload(got.body); err == nil && reply.Decode(payload) == nil && reply.Flags&wire.CanCompress != 0 {
-			s.offered.Store(true)
-		}
-	})
 }

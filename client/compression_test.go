@@ -104,7 +104,7 @@ func TestFormOfSentBatches(t *testing.T) {
 		{"zstd", Zstd, "new", compressible, "zstd zstd", "compressed compressed"},
 		{"lz4", LZ4, "new", compressible, "lz4 lz4", "compressed compressed"},
 		{"noise", Zstd, "new", string(noise), "none none", "incompressible incompressible"},
-		{"older Whippet", Zstd, "old", compressible, "none none", "unsupported unsupported"},
+		{"not offered", Zstd, "old", compressible, "none none", "unsupported unsupported"},
 		{"Iggy", LZ4, "iggy", compressible, "none none", "unsupported unsupported"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -167,29 +167,11 @@ func TestRetryOfCompressedBatch(t *testing.T) {
 	}
 }
 
-func TestCompressionStartsAfterUpgradeWithoutReconnecting(t *testing.T) {
-	t.Parallel()
-	s := newCompressingFake(t, nil)
-	s.offers.Store(false)
-	c := s.connect(t, WithCompression(LZ4), With(func(o *Options) { o.HeartbeatInterval = 10 * time.Millisecond }))
-	sendText(t, c, compressible)
-	s.offers.Store(true)
-	for ctx, codecs := within(t, hangLimit), ""; !strings.HasSuffix(codecs, "lz4"); codecs, _ = s.recorded() {
-		if ctx.Err() != nil {
-			t.Fatal("batches are still plain")
-		}
-		sendText(t, c, compressible)
-	}
-	if n := len(s.registered()); n != 1 {
-		t.Errorf("%d logins", n)
-	}
-}
-
 // The lane reads a batch without its lock while it compresses, so the producer must not get the memory back before it has finished.
 func TestCancelDuringCompression(t *testing.T) {
 	t.Parallel()
 	k, l, w := laneCore{sends: true}, new(link), &write{forms: new(batchForms)}
-	l.compression.offered.Store(true)
+	l.caps.compression = true
 	k.push(w)
 	var fx effects
 	if s := k.next(time.Now(), l, &fx); s.kind != stepCompress || s.write != w {

@@ -135,7 +135,7 @@ func (c *Client) Consumer(stream, topic, name string, opts ...ConsumerOption) *C
 // flight while the topic is recreated applies to the new topic. So does a commit in a cluster if the session's node has not yet learned of
 // the change. The protocol cannot restrict a commit to one incarnation of a topic.
 //
-// After a purge the consumer continues at offset 0. If the server reports no epochs (Apache Iggy, an older release, any server over HTTP),
+// After a purge the consumer continues at offset 0. If the server reports no epochs (Apache Iggy, any server over HTTP),
 // the consumer detects a purge only if it has fetched a message of the partition, and then polls while the partition ends before its
 // offset, or after a reconnection. In the same way it detects that a power failure has removed the end of a partition, and continues at
 // the first message that was written afterwards.

@@ -10,7 +10,7 @@ import (
 
 // ProbeHealth is [Client.ClusterInfo] with the health, for a cluster that may have lost its quorum and so completes no login. It needs no
 // Connect: it sends the credentials with one request to each address, on new connections, and returns the first answer. That is one
-// node's view. Servers before 0.4.0 answer [wire.ErrUnauthenticated]. It does not work over HTTP.
+// node's view. It does not work over HTTP.
 func (c *Client) ProbeHealth(ctx context.Context) (*wire.ClusterInfo, error) {
 	s := c.session
 	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)

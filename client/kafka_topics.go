@@ -74,8 +74,7 @@ func (c *Client) ClusterInfo(ctx context.Context, req wire.GetClusterInfo) (*wir
 }
 
 // KafkaTopicsWithRetention is [Client.KafkaTopics] with the names and values of the configs cleanup.policy, retention.ms and
-// retention.bytes, and of the option max_topic_size; -1 means unlimited. A topic has no Configs if the user may not describe them, or if
-// the server is older than 0.5.0.
+// retention.bytes, and of the option max_topic_size; -1 means unlimited. A topic has no Configs if the user may not describe them.
 func (c *Client) KafkaTopicsWithRetention(ctx context.Context) ([]wire.KafkaTopic, error) {
 	reply, err := get(ctx, c, &wire.GetKafkaTopics{Configs: true}, new(wire.KafkaTopics))
 	if err != nil {

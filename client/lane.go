@@ -245,7 +245,7 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 		case slices.Contains(k.barred, l):
 			return step{kind: stepLift, topic: w.topic, until: w.due}
 		}
-		if w.forms != nil && !w.forms.compressTried && l.compression.offered.Load() {
+		if w.forms != nil && !w.forms.compressTried && l.caps.compression {
 			w.forms.compressTried, k.compressing = true, w
 			return step{kind: stepCompress, write: w}
 		}

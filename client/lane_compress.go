@@ -28,7 +28,7 @@ type batchForms struct {
 // choose returns the bytes to write to l, and the result for HookCompression.
 func (f *batchForms) choose(l *link) (bulk []byte, result string) {
 	switch {
-	case !f.compressTried || !l.compression.offered.Load():
+	case !f.compressTried || !l.caps.compression:
 		return f.plain, compressionUnsupported
 	case f.compressed == nil:
 		return f.plain, compressionNoGain

@@ -382,9 +382,6 @@ func (ln *lane) run() {
 		case stepIdle:
 			return
 		case stepSend:
-			if ln.compresses() {
-				ln.c.recheckCompression(l)
-			}
 			if place != nil {
 				ln.queue(next, l, place)
 			}

@@ -57,6 +57,7 @@ type capabilities struct {
 	await       bool
 	identify    bool
 	resend      bool
+	compression bool
 	maxInFlight int
 	remembered  int
 	maxFrame    int
@@ -210,8 +211,6 @@ type link struct {
 	attachedPos atomic.Uint64
 
 	watermark *atomic.Uint64
-
-	compression compressionSupport
 
 	mu       sync.Mutex
 	lockstep bool // one request at a time, as Apache Iggy servers expect

@@ -13,8 +13,8 @@ type pinsKey struct{}
 // or its name or id refers to another one. Call it before reading what a later change depends on, and refer to the object as that change
 // does. The pins of ctx are kept. Do not use the context for producers or consumers.
 //
-// The error is [ErrNotFound] if the object does not exist, if the user may not see it, or before all nodes run Whippet 0.4. A node
-// of an earlier release refuses the command. After an error the context is ctx. Whippet servers only.
+// The error is [ErrNotFound] if the object does not exist, or if the user may not see it. After an error the context is ctx.
+// Whippet servers only.
 func (c *Client) Pin(ctx context.Context, object wire.Object) (context.Context, error) {
 	pin, err := find(context.WithValue(ctx, pinsKey{}, nil), c, &wire.GetPin{Object: object}, new(wire.Pins))
 	if err != nil {

@@ -13,8 +13,8 @@ const firstScheduledPage = 128
 // Scheduled yields the messages that wait for their [Message.DeliverAt], in the order of that time, with the beginnings of their keys and
 // payloads. It reads them in pages, so they are not a snapshot. An error, such as that of an unavailable partition, ends the sequence.
 //
-// Scheduled, [Queue.Cancel] and [Queue.CancelKey] need the permissions of a worker, a queue with [QueueConfig.AllowDelays], and cluster
-// version 15. They never create the queue.
+// Scheduled, [Queue.Cancel] and [Queue.CancelKey] need the permissions of a worker, and a queue with [QueueConfig.AllowDelays].
+// They never create the queue.
 func (q *Queue) Scheduled(ctx context.Context) iter.Seq2[wire.ScheduledMessage, error] {
 	return func(yield func(wire.ScheduledMessage, error) bool) {
 		req := &wire.ListScheduledMessages{QueueRef: q.ref, Limit: firstScheduledPage}
@@ -41,7 +41,7 @@ func (q *Queue) Scheduled(ctx context.Context) iter.Seq2[wire.ScheduledMessage, 
 func (q *Queue) scheduledPage(ctx context.Context, req *wire.ListScheduledMessages) (*wire.ScheduledMessages, error) {
 	page, err := get(ctx, q.c, req, new(wire.ScheduledMessages))
 	if err != nil {
-		return nil, explainOlderServer(req, err)
+		return nil, err
 	}
 	return page, page.Refusal.Err()
 }
@@ -67,18 +67,7 @@ func (q *Queue) CancelKey(ctx context.Context, key []byte) (canceled uint64, _ e
 func (q *Queue) cancelScheduled(ctx context.Context, req *wire.CancelScheduledMessages) (uint64, error) {
 	reply, err := get(ctx, q.c, req, new(wire.CanceledMessages))
 	if err != nil {
-		return 0, explainOlderServer(req, err)
+		return 0, err
 	}
 	return reply.Count, reply.Refusal.Err()
-}
-
-// explainOlderServer replaces the status of a server that lacks the commands, or over HTTP their routes. A missing stream, topic or queue
-// has a code of its own.
-func explainOlderServer(req wire.Request, err error) error {
-	code := codeOf(err)
-	unknown := code == wire.ErrFeatureUnavailable || code == wire.ErrInvalidCommand || code == wire.ErrResourceNotFound
-	if unknown && requestDefect(req.Code(), req.Append(nil)) == nil {
-		return &wire.Refusal{Code: wire.ErrFeatureUnavailable, Reason: "listing or canceling scheduled messages needs Whippet 0.7 or later"}
-	}
-	return err
 }

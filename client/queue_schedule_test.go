@@ -8,21 +8,18 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func TestScheduleCommandsOnAnOlderServer(t *testing.T) {
+func TestScheduleCommandsReturnTheRefusal(t *testing.T) {
 	t.Parallel()
 	s := newFake(t, 1)
 	c := s.connect(t)
 	ctx := within(t, hangLimit)
 	for _, test := range []struct {
-		topic        string
-		status, code wire.ErrorCode
-		text         string
+		topic  string
+		status wire.ErrorCode
+		text   string
 	}{
-		{topic, wire.ErrFeatureUnavailable, wire.ErrFeatureUnavailable, "needs Whippet 0.7 or later"},
-		{topic, wire.ErrInvalidCommand, wire.ErrFeatureUnavailable, "needs Whippet 0.7 or later"},
-		{topic, wire.ErrResourceNotFound, wire.ErrFeatureUnavailable, "needs Whippet 0.7 or later"},
-		{topic, wire.ErrTopicIdNotFound, wire.ErrTopicIdNotFound, "topic"},
-		{"", wire.ErrInvalidCommand, wire.ErrInvalidCommand, "name must be 1-255 bytes"},
+		{topic, wire.ErrTopicIdNotFound, "topic"},
+		{"", wire.ErrInvalidCommand, "name must be 1-255 bytes"},
 	} {
 		s.on(func(*fakeRequest) verdict { return verdict{kind: refuse, code: test.status} })
 		q := c.Queue(stream, test.topic, "q")
@@ -33,7 +30,7 @@ func TestScheduleCommandsOnAnOlderServer(t *testing.T) {
 		_, cancelErr := q.Cancel(ctx, 0, 0)
 		_, keyErr := q.CancelKey(ctx, []byte("k"))
 		for i, err := range []error{listErr, cancelErr, keyErr} {
-			if !errors.Is(err, test.code) || !strings.Contains(err.Error(), test.text) {
+			if !errors.Is(err, test.status) || !strings.Contains(err.Error(), test.text) {
 				t.Errorf("status %d, call %d: got %v, want %q", test.status, i, err, test.text)
 			}
 		}

@@ -33,8 +33,7 @@ func (rt *route) troubled() bool {
 
 // lookup asks one node, other than silent if that is set. It waits for at most hedgeAfter; a later answer still counts.
 //
-// Repeated lookups have a bound and links of their own. Partitions without a primary cause them without end, and before version 0.3.0
-// each blocks its connection for a second.
+// Repeated lookups have a bound and links of their own. Partitions without a primary cause them without end.
 func (rt *route) lookup(silent *node) {
 	r, repeated := rt.r, rt.troubled()
 	bound := r.lookups

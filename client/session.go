@@ -549,8 +549,6 @@ func (s *session) discover(ctx context.Context, l *link, flags uint64) error {
 		return nil
 	}
 	l.caps = capabilitiesOf(&reply)
-	l.compression.query = req
-	l.compression.offered.Store(reply.Flags&wire.CanCompress != 0)
 	l.pipeline()
 	return nil
 }
@@ -654,6 +652,7 @@ func capabilitiesOf(r *wire.CapabilitiesReply) capabilities {
 		await:       r.Flags&wire.CanAwait != 0,
 		identify:    r.Flags&wire.CanIdentify != 0,
 		resend:      r.Flags&wire.CanReplay != 0,
+		compression: r.Flags&wire.CanCompress != 0,
 		maxInFlight: int(r.MaxInFlight), remembered: int(r.RememberedIDs), maxFrame: int(r.MaxFrame),
 		cluster: r.ClusterID, node: r.NodeName,
 	}

@@ -33,17 +33,13 @@ func (c *Client) ObjectStore(ctx context.Context) (*wire.ObjectStoreStatus, erro
 	return &reply.ObjectStoreStatus, nil
 }
 
-// UnreferencedObjects lists the object store, and counts what garbage collection may delete after [Client.ClaimObjectStore]. It needs
-// Whippet 0.4 or later.
+// UnreferencedObjects lists the object store, and counts what garbage collection may delete after [Client.ClaimObjectStore].
 func (c *Client) UnreferencedObjects(ctx context.Context) (*wire.UnreferencedObjects, error) {
 	reply, err := get(ctx, c, &wire.GetObjectStore{CountUnreferenced: true}, new(wire.ObjectStore))
 	if err != nil {
 		return nil, err
 	}
-	if err = reply.Refusal.Err(); err == nil && reply.Unreferenced == nil {
-		err = &wire.Refusal{Code: wire.ErrFeatureUnavailable, Reason: "counting objects needs Whippet 0.4 or later"}
-	}
-	return reply.Unreferenced, err
+	return reply.Unreferenced, reply.Refusal.Err()
 }
 
 // TieredTopics returns the tiered topics that the user may describe, without their partitions. Whippet servers only.

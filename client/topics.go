@@ -284,9 +284,7 @@ func (t *topicCache) identify(ctx context.Context, info *topicInfo) error {
 			info.partitions, info.readable, info.created, info.born = uint32(len(r.Partitions)), true, r.CreatedAt, r.Partitions
 			info.epoch, info.compacted = r.Epoch, r.Compacted
 		}
-		if !errors.Is(err, wire.ErrInvalidCommand) { // else the session has just moved to a node of an older release
-			return err
-		}
+		return err
 	}
 	req, details := &wire.GetTopic{Stream: info.stream, Topic: info.topic}, new(wire.TopicDetails)
 	got, err := t.c.readAt(ctx, readOf(req), info.position)

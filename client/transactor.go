@@ -47,7 +47,7 @@ func WithTransactionKeys() TransactorOption { return func(t *Transactor) { t.sto
 // open transaction is aborted. Give each worker an id that it keeps across restarts; "" takes a random one. An id belongs to the user that
 // has used it first.
 //
-// It fails with [wire.ErrFeatureUnavailable] if the server, or any node of its cluster, does not support transactions.
+// It fails with [wire.ErrFeatureUnavailable] if the server does not support transactions, as Apache Iggy does not.
 func (c *Client) Transactor(ctx context.Context, id string, opts ...TransactorOption) (*Transactor, error) {
 	randomID := id == ""
 	if randomID {
@@ -74,7 +74,7 @@ func (t *Transactor) initProducer(ctx context.Context, current *wire.Transaction
 	payload, err := t.c.read(ctx, &wire.InitTransactor{ID: t.id, Current: current}, needSession)
 	switch {
 	case errors.Is(err, wire.ErrInvalidCommand), errors.Is(err, wire.ErrFeatureUnavailable), errors.Is(err, ErrNotFound): // 404 over HTTP
-		return fmt.Errorf("transactions require Whippet 0.3 or later on all nodes: %w", wire.ErrFeatureUnavailable)
+		return fmt.Errorf("the server does not support transactions: %w", wire.ErrFeatureUnavailable)
 	case errors.Is(err, wire.ErrUnauthorized):
 		return fmt.Errorf("the id belongs to another user, or this client's user has been deleted: %w", err)
 	case err != nil:

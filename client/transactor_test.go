@@ -12,7 +12,8 @@ import (
 func TestTransactorOnAServerWithoutTransactions(t *testing.T) {
 	c := newFake(t, 1).connect(t)
 	ctx := within(t, time.Minute)
-	if _, err := c.Transactor(ctx, "x"); !errors.Is(err, wire.ErrFeatureUnavailable) || !strings.Contains(err.Error(), "Whippet 0.3") {
+	_, err := c.Transactor(ctx, "x")
+	if !errors.Is(err, wire.ErrFeatureUnavailable) || !strings.Contains(err.Error(), "does not support transactions") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := c.Transactor(ctx, strings.Repeat("x", 256)); !errors.Is(err, wire.ErrInvalidIdentifier) {
