@@ -34,7 +34,7 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 		query.Form = reader.AsExport
 	} else if _, compacts := p.CompactedTopic(); compacts || p.machine.Image() != nil {
 		res.Cancel()
-		return wire.ErrFeatureUnavailable // an older backup program would take a gap for retention, and drop everything before it
+		return wire.ErrFeatureUnavailable // the reader would take a gap for retention, and drop everything before it
 	}
 	for query.MaxBytes < res.Bytes && err == nil { // repeat if the first batch has enlarged the reservation
 		query.MaxBytes = res.Bytes
@@ -54,7 +54,7 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 	}
 	if !q.Gaps && p.machine.Transactional() { // only now: the first transaction may have begun during the read
 		out.Release()
-		return wire.ErrFeatureUnavailable // an older backup program cannot parse a gap record
+		return wire.ErrFeatureUnavailable // the reader cannot parse a gap record
 	}
 	out.PartitionID = p.ID
 	return nil

@@ -39,15 +39,3 @@ func TestRestoreIntoALowerLimitNamesTheSetting(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-// Release 0.1.0 answers a compressed batch with status 3.
-func TestRestoreIntoAnOlderClusterAsksForAnUpgrade(t *testing.T) {
-	t.Parallel()
-	plain, err := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("a")}})
-	must(t, err)
-	for records, want := range map[string]bool{string(plain): false, string(plain) + string(compressedAt(t, 1, "a")): true} {
-		if err := explainRefusal(wire.ErrInvalidCommand, []byte(records)); strings.Contains(err.Error(), "upgrade every node") != want {
-			t.Error(err)
-		}
-	}
-}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/replica/transport"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -74,11 +75,9 @@ type copying struct {
 	reusable map[string]time.Time
 	// latest is the newest catalog that was exported.
 	latest *metadata.Catalog
-	// transactions says that the cluster supports them, and so reports the bounds of partitions.
-	transactions bool
 	// awaited has the stable offsets that awaitStable saw last. The copy of a partition must reach its own.
 	awaited map[replica.GroupID]uint64
-	// starts has the log starts that findUnstable saw last; none if the cluster does not report them.
+	// starts has the log starts that findUnstable saw last.
 	starts map[replica.GroupID]uint64
 	// urgent partitions are copied first, because their messages are deleted soon after they are consumed.
 	urgent map[replica.GroupID]bool
@@ -239,7 +238,19 @@ func export(ctx context.Context, c *client.Client) (*metadata.Catalog, []byte, e
 		return nil, nil, err
 	}
 	cat, err := readCatalog(b)
-	return cat, b, err
+	if err != nil {
+		return nil, nil, err
+	}
+	return cat, b, checkClusterVersion(cat.Version())
+}
+
+// checkClusterVersion refuses a cluster that would ignore parts of a request, and so silently omit them from a backup or a restore.
+func checkClusterVersion(version uint16) error {
+	if version < transport.Oldest {
+		return fmt.Errorf("the cluster version is %d, but this release needs %d: upgrade and start all nodes, or use their release's CLI: %w",
+			version, transport.Oldest, wire.ErrFeatureUnavailable)
+	}
+	return nil
 }
 
 // exportAgain is export for a backup that is under way. The client may have reconnected to another cluster of the same name, such as

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -48,7 +47,6 @@ func (r *copying) allOffsets(ctx context.Context, cat *metadata.Catalog) (offset
 
 // consumers returns the consumers of a topic with their stored offsets, by partition.
 func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metadata.Topic) (map[uint32][]wire.Lag, error) {
-	stream, topic := client.ID(t.Stream), client.ID(t.ID)
 	lags, err := groupLags(ctx, r.client, cat, t)
 	if err != nil {
 		return nil, err
@@ -59,14 +57,6 @@ func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metad
 	}
 	byPartition := map[uint32][]wire.Lag{}
 	for _, l := range slices.Concat(lags, queues) {
-		if !l.Stored && !cat.Supports(metadata.RewoundOffsets) { // an older node may have answered, which does not tell
-			o, err := r.client.ConsumerOffset(ctx, wire.Consumer{Kind: l.Kind, ID: wire.ID(l.ID)}, stream, topic, l.PartitionID)
-			if err == nil {
-				l.Stored, l.Offset = true, o.StoredOffset
-			} else if !errors.Is(err, client.ErrNotFound) {
-				return nil, err
-			}
-		}
 		byPartition[l.PartitionID] = append(byPartition[l.PartitionID], l)
 	}
 	return byPartition, nil
@@ -152,10 +142,6 @@ func (r *restoring) restoreOffsets(ctx context.Context, p *Partition, next uint6
 	for len(offsets) > 0 {
 		n := countFitting(offsets, r.maxBytes)
 		_, err := r.append(ctx, p, wire.RestoreMessages{Offsets: offsets[:n]})
-		if errors.Is(err, wire.ErrInvalidOffset) {
-			return fmt.Errorf("a consumer positioned before offset 0 needs cluster version %d; upgrade all nodes and repeat the restore: %w",
-				metadata.RewoundOffsets.Version(), err)
-		}
 		if err == nil {
 			err = r.restoreUnfinishedRanges(ctx, p, offsets[:n])
 		}

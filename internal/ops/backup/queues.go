@@ -13,7 +13,7 @@ import (
 )
 
 // A backup stores a queue's lowest unfinished offset like that of a consumer. Its id is the lower half of the subscription's.
-// Its metadata has the unfinished ranges, if they say more than the offset. Older releases ignore them, and repeat finished messages.
+// Its metadata has the unfinished ranges, if they say more than the offset.
 
 // queueOffsets reads those offsets for the queues of a topic.
 func (r *copying) queueOffsets(ctx context.Context, t *metadata.Topic) (offsets []wire.Lag, _ error) {
@@ -32,7 +32,7 @@ func (r *copying) queueOffsets(ctx context.Context, t *metadata.Topic) (offsets 
 			}
 			l := wire.Lag{Stored: true}
 			l.Kind, l.ID, l.Name, l.PartitionID, l.Offset = wire.ConsumerQueue, uint32(s.ID), s.Queue, p.ID, p.Start
-			if p.Backlog > 0 && r.latest.Supports(metadata.PortableQueues) {
+			if p.Backlog > 0 {
 				if err := r.addUnfinishedRanges(ctx, t, &l); err != nil && !errors.Is(err, wire.ErrQueueNotFound) {
 					return nil, fmt.Errorf("queue %s: partition %d: %w", s.Queue, p.ID, err)
 				}
@@ -59,7 +59,7 @@ func (r *copying) addUnfinishedRanges(ctx context.Context, t *metadata.Topic, l 
 	return nil
 }
 
-// restoreUnfinishedRanges refines the queues' offsets, which have been restored. A cluster of an older version keeps only those.
+// restoreUnfinishedRanges refines the queues' offsets, which have been restored.
 func (r *restoring) restoreUnfinishedRanges(ctx context.Context, p *Partition, offsets []wire.RestoredOffset) (err error) {
 	for _, o := range offsets {
 		if o.Kind != wire.ConsumerQueue || o.Metadata == "" {
@@ -72,8 +72,7 @@ func (r *restoring) restoreUnfinishedRanges(ctx context.Context, p *Partition, o
 		if size := len(req.Progress) + len(o.Name); size > r.maxBytes {
 			return fmt.Errorf("queue %s: its progress has %d bytes; %s", o.Name, size, raiseLimit(int64(size)))
 		}
-		err = r.client.RestoreQueueProgress(ctx, req)
-		if err != nil && !errors.Is(err, wire.ErrInvalidCommand) && !errors.Is(err, wire.ErrFeatureUnavailable) {
+		if err := r.client.RestoreQueueProgress(ctx, req); err != nil {
 			return fmt.Errorf("queue %s: %w", o.Name, err)
 		}
 	}

@@ -30,10 +30,7 @@ func RebuildTarget(ctx context.Context, c *client.Client) (target *wire.ImportTa
 		target, err = c.ImportTarget(ctx)
 		return err
 	})
-	switch {
-	case errors.Is(err, wire.ErrInvalidCommand), errors.Is(err, wire.ErrFeatureUnavailable):
-		return nil, fmt.Errorf("a rebuild %s", metadata.NeedsUpgrade)
-	case err == nil && (target.Location == "" || !isClusterID(target.Cluster)):
+	if err == nil && (target.Location == "" || !isClusterID(target.Cluster)) {
 		return nil, errors.New("the new cluster has no object store: set tiered.location on every node")
 	}
 	return target, err

@@ -81,11 +81,6 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	if err != nil {
 		return err
 	}
-	if m.Format >= formatHidden {
-		if err := requireTransactions(ctx, c, there); err != nil {
-			return err
-		}
-	}
 	r, err := newRestoring(ctx, c, v, m, cat)
 	if err != nil {
 		return err
@@ -194,11 +189,7 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 			if len(entry) > r.maxBytes {
 				return fmt.Errorf("topic %s of stream %s: its metadata has %d bytes; %s", t.Name, s.Name, len(entry), raiseLimit(int64(len(entry))))
 			}
-			err := r.client.RestoreTopic(ctx, entry)
-			if len(op.FormerNames) > 0 && (errors.Is(err, wire.ErrFeatureUnavailable) || errors.Is(err, wire.ErrInvalidCommand)) {
-				err = fmt.Errorf("its former Kafka names need cluster version %d; upgrade every node and repeat the restore: %w",
-					metadata.GuardedRenames.Version(), err)
-			}
+			err := untilAgreed(ctx, func() error { return r.client.RestoreTopic(ctx, entry) })
 			err = explainTopicRefusal(ctx, r.client, &t, err)
 			if errors.Is(err, wire.ErrTooManyPartitions) {
 				err = fmt.Errorf("the backup has %d partitions; raise metadata.partitions_max or the nodes' memory, and repeat the restore: %w",
@@ -290,13 +281,7 @@ const agreement = 10 * time.Second
 
 func restoreUser(ctx context.Context, c *client.Client, u *metadata.User) error {
 	entry := metadata.RestoreUser{User: *u}
-	request := func() error { return c.RestoreUser(ctx, entry.Append(nil)) }
-	err := untilAgreed(ctx, request)
-	if u.ReusedID && errors.Is(err, wire.ErrInvalidCommand) { // an older release, which does not record reused ids
-		entry.User.ReusedID = false
-		return untilAgreed(ctx, request)
-	}
-	return err
+	return untilAgreed(ctx, func() error { return c.RestoreUser(ctx, entry.Append(nil)) })
 }
 
 // untilAgreed repeats a request while a new cluster refuses it because of its version, and after an unknown outcome: like the
@@ -364,18 +349,14 @@ func (r *restoring) appendBatches(ctx context.Context, p *Partition, records []b
 
 // explainRefusal adds the remedy to the error with which a cluster refused records.
 func explainRefusal(err error, records []byte) error {
+	if !errors.Is(err, wire.ErrTooBigMessagePayload) {
+		return err
+	}
 	var largest int64
-	allPlain := true
 	for b, rest, invalid := partition.ParseExported(records); invalid == nil; b, rest, invalid = partition.ParseExported(rest) {
-		largest, allPlain = max(largest, compressed.PlainLength(b)), allPlain && b.Plain()
+		largest = max(largest, compressed.PlainLength(b))
 	}
-	switch {
-	case errors.Is(err, wire.ErrTooBigMessagePayload):
-		return fmt.Errorf("the backup has a batch of %d bytes when uncompressed; %s", largest, raiseLimit(largest))
-	case !allPlain && (errors.Is(err, wire.ErrInvalidCommand) || errors.Is(err, wire.ErrFeatureUnavailable)):
-		return fmt.Errorf("the backup has compressed, compacted or Kafka batches; upgrade every node and repeat the restore: %w", err)
-	}
-	return err
+	return fmt.Errorf("the backup has a batch of %d bytes when uncompressed; %s", largest, raiseLimit(largest))
 }
 
 // raiseLimit returns the remedy for content of a size that does not fit into one request.

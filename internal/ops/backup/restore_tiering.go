@@ -33,11 +33,8 @@ func requireObjectStore(ctx context.Context, c *client.Client) error {
 		}
 		return err
 	})
-	switch {
-	case errors.Is(err, wire.ErrUnauthorized): // a restore does not require read_servers; the server checks each topic
+	if errors.Is(err, wire.ErrUnauthorized) { // a restore does not require read_servers; the server checks each topic
 		return nil
-	case errors.Is(err, wire.ErrFeatureUnavailable), errors.Is(err, wire.ErrInvalidCommand):
-		return fmt.Errorf("%w: it %s", ErrNoObjectStore, metadata.NeedsUpgrade)
 	}
 	return err
 }

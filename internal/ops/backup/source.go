@@ -132,10 +132,7 @@ func (r *copying) canRead(ctx context.Context, p *Partition, offset uint64) (boo
 
 // extentEnd returns wire.PartitionBounds.ExtentEnd, which is 0 if the server cannot tell.
 func (r *copying) extentEnd(ctx context.Context, p *Partition, offset uint64) (uint64, error) {
-	if !r.transactions { // such a cluster does not know the request for bounds
-		return 0, nil
-	}
-	got, err := r.client.ExportMessages(ctx, wire.ExportMessages{
+	got, err := r.export(ctx, wire.ExportMessages{
 		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: offset, MaxBytes: 1, Packed: true, Bounds: true, Extent: true,
 	})
 	if corrupt(err) {

@@ -128,6 +128,9 @@ func TestSkipCorrupt(t *testing.T) {
 	for _, resume := range []uint64{6, 7, 8, 1000, end - 1, end} {
 		reads := 0
 		r := &copying{Options: Options{export: func(_ context.Context, req wire.ExportMessages) (*client.Polled, error) {
+			if req.Extent { // no header is intact
+				return nil, wire.ErrCannotReadMessage
+			}
 			if reads++; req.Offset < resume {
 				return nil, wire.ErrCannotReadMessage
 			}

@@ -108,17 +108,12 @@ func (r *TopicRestore) warn(format string, args ...any) {
 }
 
 func (r *TopicRestore) readCluster(ctx context.Context) error {
-	return untilAgreed(ctx, func() error {
-		there, _, err := export(ctx, r.client)
-		if err != nil {
-			return err
-		}
-		if !there.Supports(metadata.ProtectedImports) {
-			return fmt.Errorf("restoring one topic %s: %w", metadata.NeedsUpgrade, wire.ErrFeatureUnavailable)
-		}
-		r.there = there
-		return nil
-	})
+	there, _, err := export(ctx, r.client)
+	if err != nil {
+		return err
+	}
+	r.there = there
+	return nil
 }
 
 // chooseSource continues with the backup of an interrupted restore, even if there is a newer one by now.

@@ -106,9 +106,6 @@ func stagingName(kafkaName string) string {
 
 // findLive also finds a topic that has only the deleted one's other name: its Kafka name, or that in its stream.
 func (r *Recovery) findLive(ctx context.Context) error {
-	if !r.there.Supports(metadata.ExchangedTopics) {
-		return fmt.Errorf("recovering a topic %s: %w", metadata.NeedsUpgrade, wire.ErrFeatureUnavailable)
-	}
 	r.live = findTopic(r.there, r.options.Topic)
 	if r.live == nil {
 		err := r.chooseDeleted(ctx)

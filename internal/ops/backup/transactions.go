@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -20,15 +19,12 @@ import (
 const (
 	// stableWait is how long a backup waits for open transactions. It is the default transaction timeout of Kafka's producers.
 	stableWait = time.Minute
-	// recheckInterval is the pause between two queries while a backup or a restore waits for the cluster.
+	// recheckInterval is the pause between two queries while a backup waits for the cluster.
 	recheckInterval = 100 * time.Millisecond
 )
 
-// partitionBounds returns the zero value if the cluster does not support transactions.
+// partitionBounds also notes an open transaction in r.sawOpen.
 func (r *copying) partitionBounds(ctx context.Context, p *Partition) (b wire.PartitionBounds, err error) {
-	if !r.transactions {
-		return b, nil
-	}
 	got, err := r.client.ExportMessages(ctx, wire.ExportMessages{
 		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, MaxBytes: 1, Packed: true, Bounds: true,
 	})
@@ -73,9 +69,6 @@ func (r *copying) awaitStable(ctx context.Context, cat *metadata.Catalog) error 
 
 // findUnstable queries all partitions, and returns those with an open transaction.
 func (r *copying) findUnstable(ctx context.Context, cat *metadata.Catalog) ([]unstable, error) {
-	if r.transactions = cat.Supports(metadata.Transactions); !r.transactions {
-		return nil, nil
-	}
 	r.awaited, r.starts = map[replica.GroupID]uint64{}, map[replica.GroupID]uint64{}
 	var waiting []unstable
 	for t, p := range cat.Partitions() {
@@ -146,23 +139,4 @@ func formatOf(partitions []Partition) int {
 		}
 	}
 	return format
-}
-
-// requireTransactions refuses a cluster that cannot store gap records. there is its catalog. A cluster that has just started is given
-// the time to raise its version.
-func requireTransactions(ctx context.Context, c *client.Client, there *metadata.Catalog) (err error) {
-	for deadline := time.Now().Add(agreement); !there.Supports(metadata.Transactions); {
-		if !time.Now().Before(deadline) {
-			return fmt.Errorf("the backup has mirrored records or transactions, which need cluster version %d; "+
-				"upgrade every node and repeat the restore: %w",
-				metadata.Transactions.Version(), wire.ErrFeatureUnavailable)
-		}
-		if !clock.Sleep(ctx, recheckInterval) {
-			return context.Cause(ctx)
-		}
-		if there, _, err = export(ctx, c); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -72,7 +72,7 @@ func TestCorruptFirstBatchBeforeAGapRecord(t *testing.T) {
 	must(t, err)
 	o := small
 	o.export = func(ctx context.Context, q wire.ExportMessages) (*client.Polled, error) {
-		if q.TopicID == 0 && q.PartitionID == 0 && q.Offset < 10 {
+		if q.TopicID == 0 && q.PartitionID == 0 && q.Offset < 10 && !q.Extent {
 			return nil, wire.ErrCannotReadMessage
 		}
 		return c.ExportMessages(ctx, q)

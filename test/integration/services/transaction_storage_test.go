@@ -3,7 +3,6 @@ package services
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -469,29 +468,5 @@ func TestBackupOfTransactionsInACluster(t *testing.T) {
 		}
 		m, _ := l.backUp(v)
 		l.restore(4, v, m).want("3:a")
-	})
-}
-
-func TestRestoreOfTransactionsNeedsTheClusterVersion(t *testing.T) {
-	t.Parallel()
-	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		f.Start(4, fleet.WithKafka)
-		l, v := openLedger(f, 4).create(), fleet.LedgerVault()
-		l.writer("w").write("a").commit()
-		m, _ := l.backUp(v)
-
-		f.Start(1, fleet.Founder(1, 3), fleet.WithKafka) // the version does not rise while a founder is missing
-		f.Start(2, fleet.Founder(2, 3), fleet.WithKafka)
-		to := f.Connect(1)
-		err := backup.Restore(t.Context(), to, v, m)
-		if !errors.Is(err, wire.ErrFeatureUnavailable) || !strings.Contains(err.Error(), "transactions, which need cluster version 11") {
-			t.Fatalf("restore: %v", err)
-		}
-		if streams, err := to.Streams(t.Context()); err != nil || len(streams) > 0 {
-			t.Fatalf("the refused restore has left %v: %v", streams, err)
-		}
-		f.Start(3, fleet.Founder(3, 3), fleet.WithKafka)
-		l.must(backup.Restore(t.Context(), to, v, m))
-		openLedger(f, 1).want("0:a")
 	})
 }
