@@ -2193,7 +2193,7 @@ components:
           enum: [auto, iggy, murmur2, crc32, fnv1a]
           description: |
             The hash of a `messages_key`. `auto` detects it from the topic's newest keys. The default is `auto` for a request with a
-            tombstone, and otherwise `iggy`.
+            tombstone, and for one to Kafka's stream in which a message has that `key`. Otherwise it is `iggy`.
     NewMessage:
       type: object
       additionalProperties: false

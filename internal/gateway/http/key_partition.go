@@ -28,6 +28,7 @@ func (c *call) applyPartitioner(q *wire.SendMessages, body *apijson.Produce) err
 	if ofKafka && stored && !tombstone && q.Partitioning.Kind == wire.PartitioningBalanced {
 		c.warn("the messages have keys, but are distributed round-robin; to keep each key in its partition, partition by `messages_key`")
 	}
+	isPartitionKey := func(m *apijson.Message) bool { return m != nil && bytes.Equal(m.Key, q.Partitioning.Key) }
 	switch {
 	case name != "" && !keyed:
 		return &unreadable{http.StatusUnprocessableEntity, "`partitioner` requires partitioning by `messages_key`"}
@@ -35,15 +36,8 @@ func (c *call) applyPartitioner(q *wire.SendMessages, body *apijson.Produce) err
 		return &unreadable{http.StatusUnprocessableEntity, fmt.Sprintf("`partitioner` must be auto, %s, got %q", keyhash.Choices, name)}
 	case name == string(keyhash.Iggy), q.Partitioning.Kind == wire.PartitioningPartitionID:
 		return nil
-	case name != "" || tombstone:
+	case name != "", tombstone, ofKafka && keyed && slices.ContainsFunc(body.Messages, isPartitionKey):
 		return c.partitionByKeys(q, body, tombstone)
-	}
-	isPartitionKey := func(m *apijson.Message) bool { return m != nil && bytes.Equal(m.Key, q.Partitioning.Key) }
-	if ofKafka && keyed && slices.ContainsFunc(body.Messages, isPartitionKey) {
-		// The request does not ask for detection, and succeeded in 0.2.0, so it keeps Iggy's hash instead of failing.
-		if err := c.partitionByKeys(q, body, false); err != nil {
-			c.warn("cannot tell which partition the topic's producers use for this key, so the partitioner iggy is a guess: set `partitioner`")
-		}
 	}
 	return nil
 }

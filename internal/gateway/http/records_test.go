@@ -106,7 +106,6 @@ func TestProduceRecord(t *testing.T) {
 	}
 }
 
-// A send that names no partitioner succeeded in 0.2.0, so it must not fail where detection does.
 func TestKeyedSendWithoutADetectableHash(t *testing.T) {
 	t.Parallel()
 	root, kafka := startWithKafka(t, 6, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -117,10 +116,10 @@ func TestKeyedSendWithoutADetectableHash(t *testing.T) {
 	}
 	const send = "POST /streams/kafka/topics/t/messages"
 	const body = `{"partitioning":{"kind":"messages_key","value":"aw=="%s},"messages":[{"key":"aw==","payload":"eA=="}]}`
-	a := root.want(201, send, fmt.Sprintf(body, ""))
-	got, warning := a.at("confirmations", 0, "partition_id"), a.header.Get("Warning")
-	if fmt.Sprint(got) != fmt.Sprint(wire.KeyPartition([]byte("k"), 6)) || !strings.Contains(warning, "cannot tell") {
-		t.Errorf("partition %v, warning %q", got, warning)
+	got := root.want(201, send, fmt.Sprintf(body, `,"partitioner":"iggy"`)).at("confirmations", 0, "partition_id")
+	if fmt.Sprint(got) != fmt.Sprint(wire.KeyPartition([]byte("k"), 6)) {
+		t.Errorf("partition %v", got)
 	}
+	root.want(422, send, fmt.Sprintf(body, ""))
 	root.want(422, send, fmt.Sprintf(body, `,"partitioner":"auto"`))
 }

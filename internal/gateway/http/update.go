@@ -113,11 +113,7 @@ func (c *call) unprocessable(field, problem string) {
 
 // ignoreCreateOptions warns of the options of a new stream or user, of which none can be set at creation. A stream's key is refused
 // instead, because its client would believe the messages to be encrypted with it.
-func (c *call) ignoreCreateOptions(scope wire.OptionScope, given json.RawMessage) {
-	var options map[string]json.RawMessage
-	if len(given) > 0 && json.Unmarshal(given, &options) != nil {
-		c.warn("field `options` is ignored: it is not an object")
-	}
+func (c *call) ignoreCreateOptions(scope wire.OptionScope, options map[string]json.RawMessage) {
 	for _, key := range slices.Sorted(maps.Keys(options)) {
 		if scope == wire.ScopeStream && key == metadata.OptEncryptionKey && string(options[key]) != "null" {
 			c.refuse(metadata.CheckCreateOptions(scope, wire.Options{{Key: key, Value: c.optionValue(key, options[key])}}))
@@ -144,7 +140,7 @@ func (o *streamOption) UnmarshalJSON(b []byte) error {
 func createStream(c *call) *wire.CreateStream {
 	var b struct {
 		Name    string
-		Options json.RawMessage
+		Options map[string]json.RawMessage
 	}
 	c.body(&b, "name")
 	c.ignoreCreateOptions(wire.ScopeStream, b.Options)

@@ -120,7 +120,7 @@ func createUser(c *call) *wire.CreateUser {
 		Username, Password string
 		Status             *string
 		Permissions        *apijson.Permissions
-		Options            json.RawMessage
+		Options            map[string]json.RawMessage
 	}
 	c.body(&b, "username", "password", "status")
 	c.ignoreCreateOptions(wire.ScopeUser, b.Options)

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/coder/websocket"
 
@@ -47,7 +46,6 @@ func (c *webSocketServed) accept() error {
 		http.Error(w, "origin not allowed", http.StatusForbidden)
 		return fmt.Errorf("origin %q is not allowed", r.Header.Get("Origin"))
 	}
-	normalizeUpgrade(r)
 	// InsecureSkipVerify turns off only the library's own check of the origin.
 	ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{InsecureSkipVerify: true, OnPingReceived: w.link.allowPong})
 	if err != nil {
@@ -56,20 +54,6 @@ func (c *webSocketServed) accept() error {
 	c.maxMessage = c.cfg.MaxMessage
 	c.start(ws, w.link, maxFragment)
 	return nil
-}
-
-// normalizeUpgrade rewrites requests that earlier releases accepted and the library would reject: those of a proxy that forwards them as
-// HTTP/1.0, and those with several versions or keys.
-func normalizeUpgrade(r *http.Request) {
-	r.ProtoMajor, r.ProtoMinor = 1, 1
-	for version := range strings.SplitSeq(strings.Join(r.Header.Values("Sec-WebSocket-Version"), ","), ",") {
-		if strings.TrimSpace(version) == "13" {
-			r.Header.Set("Sec-WebSocket-Version", "13")
-		}
-	}
-	if keys := r.Header.Values("Sec-WebSocket-Key"); len(keys) > 1 {
-		r.Header.Set("Sec-WebSocket-Key", keys[0])
-	}
 }
 
 // upgradeResponse answers the HTTP request that a connection begins with.

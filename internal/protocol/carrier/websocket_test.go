@@ -232,14 +232,14 @@ func TestWebSocketCloseCodes(t *testing.T) {
 	}
 }
 
-// Earlier releases accepted these requests. The key and its answer are the example of RFC 6455.
-func TestWebSocketHandshakeIsLenient(t *testing.T) {
+// The key and its answer are the example of RFC 6455.
+func TestWebSocketHandshakeFollowsTheRFC(t *testing.T) {
 	const key = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
 	for name, tt := range map[string]struct{ protocol, version, keys, want string }{
 		"spelling of the answer":     {"HTTP/1.1", "13", key, "\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"},
-		"proxy that speaks HTTP/1.0": {"HTTP/1.0", "13", key, "HTTP/1.1 101 "},
-		"list of versions":           {"HTTP/1.1", "8, 13", key, "HTTP/1.1 101 "},
-		"repeated key":               {"HTTP/1.1", "13", key + key, "HTTP/1.1 101 "},
+		"proxy that speaks HTTP/1.0": {"HTTP/1.0", "13", key, "at least HTTP/1.1"},
+		"list of versions":           {"HTTP/1.1", "8, 13", key, "HTTP/1.1 400 "},
+		"repeated key":               {"HTTP/1.1", "13", key + key, "HTTP/1.1 400 "},
 		"only other versions":        {"HTTP/1.1", "8, 113", key, "HTTP/1.1 400 "},
 		"no key":                     {"HTTP/1.1", "13", "", "HTTP/1.1 400 "},
 	} {

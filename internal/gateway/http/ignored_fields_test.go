@@ -6,15 +6,15 @@ import (
 	"testing"
 )
 
-// Whippet 0.1.0 accepted these bodies, and ignored the named field.
-func TestIgnoredFieldsStayIgnored(t *testing.T) {
+// Iggy's clients send options and replication_factor, and expect no effect. A reset that is no array is an unknown field.
+func TestIgnoredFieldsAreNamed(t *testing.T) {
 	t.Parallel()
 	root := startAsRoot(t)
 	root.want(200, "POST /streams", `{"name":"s"}`)
+	root.want(422, "POST /streams", `{"name":"c","options":[]}`)
 	for _, c := range []struct{ request, body, field string }{
 		{"POST /streams", `{"name":"a","options":{"owner":"sales"}}`, "options.owner"},
 		{"POST /streams", `{"name":"b","options":{"tags":["x"]}}`, "options.tags"},
-		{"POST /streams", `{"name":"c","options":[]}`, "options"},
 		{"POST /users", `{"username":"bob","password":"secret","status":"active","options":{"a":1}}`, "options.a"},
 		{"POST /streams/s/topics", `{"name":"t","partitions_count":1,"replication_factor":3}`, "replication_factor"},
 		{"POST /streams/s/topics", `{"name":"u","partitions_count":1,"replication_factor":0}`, "replication_factor"},
