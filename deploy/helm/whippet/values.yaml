@@ -3,9 +3,6 @@
 # Number of nodes. Change it with "helm upgrade", which drains nodes before it removes them. The other pods are not restarted.
 nodes: 3
 
-# Deprecated: the number of nodes at the first installation. Only images before 0.6.0 need it.
-founders: ""
-
 # Whether pods may share a machine. They always prefer not to.
 #   required: never. A pod stays pending until it has a machine of its own.
 #   initial: never those of the first installation, nor the first three. Pods that are added later may, so a scale-up finds a machine.

@@ -60,11 +60,10 @@ func TestIncompleteSingleSignOnIsRefused(t *testing.T) {
 	installed := render(t, nil)
 	installed.upgrade = true
 	for values, want := range map[string]string{
-		"sso: {clientID: a}":                            "sso.clientID needs sso.issuer",
-		"sso: {issuer: a}":                              "sso.issuer needs sso.jwksURL",
-		"sso: {clientSecret: a}":                        "clientSecret",
-		"sso: {" + ssoValues + "}\nimage: {tag: 0.6.0}": "needs an image of 0.7.0",
-		"sso: {" + ssoValues + ", secretName: absent}":  "absent does not exist",
+		"sso: {clientID: a}":                           "sso.clientID needs sso.issuer",
+		"sso: {issuer: a}":                             "sso.issuer needs sso.jwksURL",
+		"sso: {clientSecret: a}":                       "clientSecret",
+		"sso: {" + ssoValues + ", secretName: absent}": "absent does not exist",
 	} {
 		if _, err := renderFiles(dir, "whippet", parse(t, values), installed); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, want)

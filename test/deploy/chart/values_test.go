@@ -48,7 +48,7 @@ func TestValuesWithoutEffectAreRefused(t *testing.T) {
 		"podLabels: {app.kubernetes.io/name: x}":                           "the chart sets app.kubernetes.io/name",
 		"apply: {file: {topics: {}}}":                                      "file",
 		"apply: {allowDeletion: 'false'}":                                  "allowDeletion",
-		"{apply: {file: a}, image: {tag: 0.5.0}}":                          "needs an image of 0.6.0",
+		"founders: 3":                                                      "founders",
 		"podSpread: always":                                                "podSpread",
 		"kafka: {service: {type: NodePort}}":                               "needs kafka.advertised",
 		"kafka: {service: {annotations: {a: b}}}":                          "needs kafka.service.type",
@@ -65,7 +65,7 @@ func TestValuesWithoutEffectAreRefused(t *testing.T) {
 func TestLooselyTypedValuesAreAccepted(t *testing.T) {
 	installed := render(t, nil)
 	for _, values := range []string{
-		"{nodes: '3', founders: '3', drain: {timeoutSeconds: '60'}, image: {tag: 1.5}, existingSecret: 7}",
+		"{nodes: '3', founders: '', drain: {timeoutSeconds: '60'}, image: {tag: 1.5}, existingSecret: 7}",
 		"{kafka: null, mirror: null, tiered: null, resources: null, settings: null, upgradeCheck: null, affinity: null}",
 		"{tolerations: {}, nodeSelector: [], affinity: '', zoneLabel: false}",
 		"{global: {team: a}, enabled: true, x-anchors: [a]}",

@@ -1,12 +1,12 @@
 {{- /*
 The number of nodes in cluster.nodes. Without cluster access it follows the size, which the nodes accept because they trust their data
-directories. Chart 0.1.0 lists all its nodes there in the same form.
+directories.
 */}}
 {{- define "whippet.founders" -}}
 {{- if lt (int .Values.nodes) 1 }}{{ fail (printf "nodes is %v, expected at least 1" .Values.nodes) }}{{ end }}
 {{- $config := lookup "v1" "ConfigMap" .Release.Namespace (include "whippet.name" .) | dig "data" "whippet.toml" "" }}
 {{- $installed := regexFindAll "replica_id = " $config -1 | len }}
-{{- .Values.founders | default $installed | default .Values.nodes | int }}
+{{- $installed | default .Values.nodes | int }}
 {{- end }}
 
 {{- /* The number of pods before this upgrade; 0 if it is unknown. */}}

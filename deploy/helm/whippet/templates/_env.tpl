@@ -14,21 +14,18 @@
 
 {{- /* Variables with which a command in a pod logs in to .server. It reads the password from .passwordFile, if that is set. */}}
 {{- define "whippet.client" -}}
-{{- $login := ternary "$(IGGY_ROOT_USERNAME):$(IGGY_ROOT_PASSWORD)@" "" (not (empty (include "whippet.oldImage" .))) }}
 {{- include "whippet.rootEnv" . }}
 - name: WHIPPET_CONNECT
   {{- if .Values.tls.secretName }}
-  value: iggy+tls://{{ $login }}{{ .server }}:8090?tls_domain={{ include "whippet.name" . }}.{{ .Release.Namespace }}.svc&tls_ca_file=/etc/whippet/tls/ca.crt
+  value: iggy+tls://{{ .server }}:8090?tls_domain={{ include "whippet.name" . }}.{{ .Release.Namespace }}.svc&tls_ca_file=/etc/whippet/tls/ca.crt
   {{- else }}
-  value: iggy://{{ $login }}{{ .server }}:8090
+  value: iggy://{{ .server }}:8090
   {{- end }}
-{{- if not $login }}
 - {name: WHIPPET_USERNAME, value: $(IGGY_ROOT_USERNAME)}
 {{- with .passwordFile }}
 - {name: WHIPPET_PASSWORD_FILE, value: {{ . }}}
 {{- else }}
 - {name: WHIPPET_PASSWORD, value: $(IGGY_ROOT_PASSWORD)}
-{{- end }}
 {{- end }}
 {{- end }}
 
@@ -73,7 +70,7 @@ tables are numbered; other lists are written as JSON if they are empty, since an
 
 {{- /* The file in which a node has the Secret's current root password. There is none if a setting replaces that password. */}}
 {{- define "whippet.passwordFile" -}}
-{{- if not (or (include "whippet.oldImage" .) (hasKey (include "whippet.settingsByName" . | fromYaml) "IGGY_ROOT_PASSWORD")) }}/etc/whippet/root/password{{ end }}
+{{- if not (hasKey (include "whippet.settingsByName" . | fromYaml) "IGGY_ROOT_PASSWORD") }}/etc/whippet/root/password{{ end }}
 {{- end }}
 
 {{- /* "true" if the client Service can be reached from outside Kubernetes. */}}
@@ -116,7 +113,6 @@ may be that of an outside client, and the chart does not know the pods' network.
 - {name: IGGY_CLUSTER_ADDRESS, value: "$(POD_NAME).{{ $peers }}"}
 - {name: IGGY_CLUSTER_JOIN, value: {{ $peers | quote }}}
 - {name: IGGY_KAFKA_ADDRESS, value: "0.0.0.0:9092"}
-{{- if not (include "whippet.oldImage" .) }}
 {{- $shutdown := include "whippet.shutdown" . | fromYaml }}
 - {name: IGGY_CLUSTER_SHUTDOWN_WAIT, value: {{ int $shutdown.waitSeconds }}s}
 - {name: IGGY_CLUSTER_ADDRESS_CACHE_TIME, value: {{ int $shutdown.addressCacheSeconds }}s}
@@ -127,7 +123,6 @@ may be that of an outside client, and the chart does not know the pods' network.
   valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
 - name: IGGY_NODE_INSTANCE
   valueFrom: {fieldRef: {fieldPath: metadata.uid}}
-{{- end }}
 {{- with $passwordFile }}
 - {name: IGGY_NODE_PASSWORD_ROTATION_FILE, value: {{ . }}}
 {{- end }}

@@ -41,11 +41,6 @@ ConfigMap into every namespace. The second lookup is for --create-namespace, who
 {{- if or (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt") (lookup "v1" "Namespace" "" "kube-system") }}true{{ end }}
 {{- end }}
 
-{{- /* "true" if image.tag names a release before 0.6.0, which lacks the newer settings and the commands of the jobs. */}}
-{{- define "whippet.oldImage" -}}
-{{- if regexMatch "^v?0\\.[1-5]\\.[0-9]" (toString .Values.image.tag) }}true{{ end }}
-{{- end }}
-
 {{- /* The DNS name of the pods' headless Service. */}}
 {{- define "whippet.nodesHost" -}}
 {{ include "whippet.name" . }}-nodes.{{ .Release.Namespace }}.svc

@@ -48,17 +48,15 @@ env: {{- include "whippet.env" (dict "root" . "own" $client "all" false "secret"
 - {name: tls, mountPath: /etc/whippet/tls/ca.crt, subPath: ca.crt}
 {{- end }}
 
-{{- /* The containers and volumes of a pod that runs the command line once for each element of .commands, which maps names to arguments. */}}
-{{- define "whippet.commands" -}}
+{{- /* The container .name, which runs the command line with .arguments, and its pod's volumes. */}}
+{{- define "whippet.command" -}}
 containers:
-  {{- range $name, $arguments := .commands }}
-  - name: {{ $name }}
-    args: {{ toStrings $arguments | toJson }}
-    {{- include "whippet.jobContainer" $ | nindent 4 }}
-    {{- if $.Values.tls.secretName }}
-    volumeMounts: {{- include "whippet.caMount" $ | nindent 6 }}
+  - name: {{ .name }}
+    args: {{ toStrings .arguments | toJson }}
+    {{- include "whippet.jobContainer" . | nindent 4 }}
+    {{- if .Values.tls.secretName }}
+    volumeMounts: {{- include "whippet.caMount" . | nindent 6 }}
     {{- end }}
-  {{- end }}
 {{- if .Values.tls.secretName }}
 volumes: {{- include "whippet.tlsVolume" (merge (dict "optional" .early) .) | indent 2 }}
 {{- end }}

@@ -2,7 +2,6 @@
 {{- define "whippet.ssoEnv" -}}
 {{- $sso := .Values.sso | default dict }}
 {{- if $sso.issuer }}
-{{- if regexMatch "^v?0\\.[1-6]\\.[0-9]" (toString .Values.image.tag) }}{{ fail "sso needs an image of 0.7.0 or later" }}{{ end }}
 {{- range list "jwksURL" "audience" "clientID" "redirectURL" }}
 {{- if not (get $sso .) }}{{ fail (printf "sso.issuer needs sso.%s" .) }}{{ end }}
 {{- end }}

@@ -1,6 +1,5 @@
 {{- $apply := .Values.apply | default dict }}
 {{- if $apply.file }}
-{{- if include "whippet.oldImage" . }}{{ fail "apply.file needs an image of 0.6.0 or later" }}{{ end }}
 {{- if regexMatch `(?i)(^|[^\w-])password["']?[ \t]*=[ \t]*[^\s{]` $apply.file }}
 {{- fail "apply.file has a password key, which a ConfigMap would expose: remove it, also from comments, and use password_env with apply.envFrom" }}
 {{- end }}

@@ -43,7 +43,7 @@ spec:
   template:
     metadata:
       {{- /* Only the founders' addresses need a restart, but without cluster access their number follows the size. */}}
-      {{- if or .Values.founders (include "whippet.online" .) }}{{ $advertised = slice $advertised 0 (min $founders (len $advertised)) }}{{ end }}
+      {{- if include "whippet.online" . }}{{ $advertised = slice $advertised 0 (min $founders (len $advertised)) }}{{ end }}
       {{- $config := include "whippet.commonConfig" (merge (dict "advertised" $advertised) .) }}
       {{- if eq (include "whippet.peerTLS" .) "true" }}{{ $config = print $config "peer TLS" }}{{ end }}
       {{- $labels := include "whippet.labels" . | fromYaml }}

@@ -4,10 +4,6 @@
 {{- $name := include "whippet.name" . }}
 {{- $seconds := dig "timeoutSeconds" 120 $check | int }}
 {{- $deadline := add $seconds 120 }}{{/* with time to pull the image */}}
-{{- $command := list "kubernetes" "check" "--service" (include "whippet.nodesHost" .) }}
-{{- if include "whippet.oldImage" . }}
-{{- $command = list "cluster" "wait" }}
-{{- else }}
 {{- if and .Release.IsUpgrade (include "whippet.online" .) }}{{ include "whippet.requireObjects" . }}{{ end }}
 # Validates the new settings with the new image, as the first pod would read them, and the file of apply.
 {{ include "whippet.hookJob" (dict "root" . "job" "settings" "on" "pre-upgrade" "weight" -1 "seconds" $deadline "fsGroup" true) }}
@@ -35,7 +31,6 @@
         - name: config
           secret: {secretName: {{ $name }}-hooks, items: [{key: whippet.toml, path: whippet.toml}]}
         {{- include "whippet.fileVolumes" . | indent 8 }}
-{{- end }}
 {{- /* If the last rollout is stuck at its first pod, this one begins by replacing that pod, and is probably its correction. */}}
 {{- $status := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "status" dict }}
 {{- $rolling := and (ne (toString $status.currentRevision) (toString $status.updateRevision)) (eq (int $status.updatedReplicas) 1) }}
@@ -43,7 +38,7 @@
 ---
 # A StatefulSet starts its rolling update with the last pod even while another one is down. That pod would wait, but not for ever.
 {{ include "whippet.hookJob" (dict "root" . "job" "pre-upgrade" "on" "pre-upgrade" "weight" 0 "seconds" $deadline) }}
-      {{- $commands := dict "check" (concat $command (list "--limit" (print $seconds "s"))) }}
-      {{- include "whippet.commands" (merge (dict "commands" $commands "early" true) .) | nindent 6 }}
+      {{- $arguments := list "kubernetes" "check" "--service" (include "whippet.nodesHost" .) "--limit" (print $seconds "s") }}
+      {{- include "whippet.command" (merge (dict "name" "check" "arguments" $arguments "early" true) .) | nindent 6 }}
 {{- end }}
 {{- end }}

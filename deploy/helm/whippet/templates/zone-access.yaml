@@ -1,6 +1,5 @@
 {{- if .Values.zoneFromMachine }}
 {{- if not (include "whippet.zoneLabel" .) }}{{ fail "zoneFromMachine needs zoneLabel" }}{{ end }}
-{{- if include "whippet.oldImage" . }}{{ fail "zoneFromMachine needs image 0.6.0 or later" }}{{ end }}
 {{- $name := include "whippet.name" . }}
 {{- $role := printf "whippet:%s:%s" .Release.Namespace $name }}
 {{- if not (.Values.tiered).serviceAccountName }}

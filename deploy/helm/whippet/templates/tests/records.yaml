@@ -1,5 +1,5 @@
 {{- /* Without cluster access there is no "helm test", and "kubectl apply" would run the pod at once. */}}
-{{- if and (include "whippet.online" .) (not (include "whippet.oldImage" .)) }}
+{{- if include "whippet.online" . }}
 apiVersion: v1
 kind: Pod
 metadata:
@@ -10,5 +10,5 @@ metadata:
 spec:
   activeDeadlineSeconds: 300
   {{- include "whippet.jobPod" . | nindent 2 }}
-  {{- include "whippet.commands" (merge (dict "commands" (dict "test" (list "kubernetes" "test"))) .) | nindent 2 }}
+  {{- include "whippet.command" (merge (dict "name" "test" "arguments" (list "kubernetes" "test")) .) | nindent 2 }}
 {{- end }}
