@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/pace"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -697,11 +698,7 @@ func retryPause(n int) time.Duration {
 
 // backoff is first·2^n, at most limit, with ±20 % jitter.
 func backoff(n int, first, limit time.Duration) time.Duration {
-	d := limit
-	if n < 20 {
-		d = min(first<<n, limit)
-	}
-	return jitter(d)
+	return jitter(pace.Backoff(n, first, limit))
 }
 
 // random is where pauses get their jitter. Simulated clusters, which have to repeat themselves, have one of their own.

@@ -1,4 +1,4 @@
-// Package pace limits the byte rate of transfers.
+// Package pace limits the byte rate of transfers, and spaces retries.
 package pace
 
 import (
@@ -10,7 +10,8 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 )
 
-// Pacer is a token bucket of bytes. Its methods may be called from any goroutine.
+// Pacer is a token bucket of bytes. Unlike rate.Limiter, it accepts a charge above its burst, as one large batch may be. Its methods may be
+// called from any goroutine.
 type Pacer struct {
 	burst time.Duration
 	total atomic.Int64

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/pace"
 )
 
 const (
@@ -139,7 +140,8 @@ func (e *Exporter) sendLines(ctx context.Context) {
 func (e *Exporter) exportLines(ctx context.Context, batch []logRecord, failing *bool) {
 	request := logsRequest{[]resourceLogs{{e.resource, []scopeLogs{{scope, batch}}}}}
 	deadline := time.Now().Add(maxRetryTime)
-	for backoff := pause; ; backoff = min(2*backoff, maxBackoff) {
+	for attempt := 0; ; attempt++ {
+		backoff := pace.Backoff(attempt, pause, maxBackoff)
 		err := e.client.post(context.WithoutCancel(ctx), e.cfg.Logs, e.cfg.LogsHeaders, request)
 		e.tell(failing, "log lines", e.cfg.Logs, err)
 		var rejected *rejectedError

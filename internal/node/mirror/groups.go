@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/pace"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -107,7 +108,8 @@ func (g *groupSync) advance(ctx context.Context, m *metadata.Mirror, waiting *of
 // awaitPassed waits for at most limit until the mirror and its siblings have passed a round's ends. Otherwise it returns the reason.
 func (g *groupSync) awaitPassed(ctx context.Context, r *offsetRound, limit time.Duration) (offsetTargets, error) {
 	deadline := time.Now().Add(limit)
-	for pause := pollInterval; ; pause = min(2*pause, roundPause) {
+	for attempt := 0; ; attempt++ {
+		pause := pace.Backoff(attempt, pollInterval, roundPause)
 		reports := g.progress(ctx)
 		targets, err := r.targets(g.Store.Catalog().KafkaTopic, reports)
 		if err == nil {
