@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 const (
@@ -20,8 +22,8 @@ const (
 // ones pass the queue. The zero value is empty, and safe for concurrent use.
 type Probers struct {
 	mu        sync.Mutex
-	addresses []netip.Addr // the most recent last
-	usedUntil time.Time    // the passes so far have used the allowance until then
+	addresses []netip.Addr  // the most recent last
+	passes    *rate.Limiter // set with the first address
 }
 
 // Add records a probe.
@@ -29,6 +31,9 @@ func (p *Probers) Add(from netip.Addr) {
 	from = from.Unmap()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.passes == nil {
+		p.passes = rate.NewLimiter(rate.Every(passInterval), passBurst)
+	}
 	p.addresses = slices.DeleteFunc(p.addresses, func(a netip.Addr) bool { return a == from })
 	if len(p.addresses) == maxProbers {
 		p.addresses = slices.Delete(p.addresses, 0, 1)
@@ -43,10 +48,5 @@ func (p *Probers) takePass(from netip.Addr) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	used := max(0, time.Until(p.usedUntil))
-	if used >= passBurst*passInterval || !slices.Contains(p.addresses, from.Unmap()) {
-		return false
-	}
-	p.usedUntil = time.Now().Add(used + passInterval)
-	return true
+	return slices.Contains(p.addresses, from.Unmap()) && p.passes.Allow()
 }

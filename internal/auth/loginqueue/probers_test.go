@@ -25,7 +25,7 @@ func TestProbersTakeABoundedShare(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond)
 		}
-		if passes != 30 {
+		if passes != 29 { // the burst, and one for each interval that has ended
 			t.Errorf("%d passes in a second", passes)
 		}
 	})
