@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -47,7 +46,7 @@ var schemes = map[string]struct {
 // tls_validate_certificate=true (validate_certificate for QUIC). Their options for buffer and window sizes are accepted and ignored.
 func ParseConnectionString(s string) (Options, error) {
 	var o Options
-	if s = textfile.Trim(s); s == "" {
+	if s = strings.TrimSpace(s); s == "" {
 		return o, badConnString("it is empty")
 	}
 	scheme, rest, ok := strings.Cut(s, "://")
@@ -252,10 +251,10 @@ var percentEscape = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
 // credentialsHint names what may be wrong with credentials that a server has rejected, without quoting them.
 func credentialsHint(username, password string) string {
 	switch {
-	case textfile.Stray(username) != "":
-		return " (the user name " + textfile.Stray(username) + ")"
-	case textfile.Stray(password) != "":
-		return " (the password " + textfile.Stray(password) + ")"
+	case username != strings.TrimSpace(username):
+		return " (the user name begins or ends with white space)"
+	case password != strings.TrimSpace(password):
+		return " (the password begins or ends with white space)"
 	case percentEscape.MatchString(username), percentEscape.MatchString(password):
 		return " (percent-encoding is not decoded: write characters such as @ and : literally)"
 	}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -23,7 +23,7 @@ func credentialsOf(o *Options) credentials {
 	if o.CredentialsFunc != nil {
 		return credentials{supplied: true}
 	}
-	return credentials{username: o.Username, password: o.Password, token: textfile.Trim(o.Token)}
+	return credentials{username: o.Username, password: o.Password, token: strings.TrimSpace(o.Token)}
 }
 
 func (c credentials) empty() bool { return c == credentials{} }
@@ -104,7 +104,7 @@ const drainPoll = 5 * time.Millisecond
 // signInSupplied is signIn with the result of Options.CredentialsFunc.
 func (s *session) signInSupplied(ctx context.Context, l *link, flags uint64) error {
 	got, err := s.o.CredentialsFunc(ctx)
-	creds := credentials{username: got.Username, password: got.Password, token: textfile.Trim(got.Token)}
+	creds := credentials{username: got.Username, password: got.Password, token: strings.TrimSpace(got.Token)}
 	if err == nil && creds.empty() {
 		err = errors.New("it returned no credentials")
 	}

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 // readDotenv adds the variables of a .env file that env does not have. Warnings never quote a value, which may be a secret.
@@ -18,7 +16,7 @@ func (l *loader) readDotenv(file, text string, env map[string]string) {
 		separator = "\r"
 	}
 	for n, line := range strings.Split(text, separator) {
-		line = textfile.Trim(line) // concatenated files have a BOM in the middle
+		line = strings.TrimSpace(strings.TrimPrefix(line, "\uFEFF")) // concatenated files have a byte order mark in the middle
 		if line == "" || line[0] == '#' {
 			continue
 		}
@@ -60,8 +58,8 @@ var (
 	reference = regexp.MustCompile(`\$(\{\w|\(\w|[A-Z_]{2})`)
 )
 
-// dotenvValue removes the quotes or the comment of a value. Earlier releases kept the quotes before a comment, and a comment after a tab.
-// To drop them could change a secret or a path, so that happens only where the key would otherwise refuse the value.
+// dotenvValue removes the quotes or the comment of a value. Quotes before a comment, and a comment after a tab, are part of the value
+// for 0.7.0. To drop them could change a secret or a path, so such a line is refused unless only the shorter value can be valid.
 func (l *loader) dotenvValue(name, text string, line int) string {
 	value := text
 	if quoted(text) {
@@ -74,10 +72,14 @@ func (l *loader) dotenvValue(name, text string, line int) string {
 	}
 	warn := func(text string) { l.rep.note(slog.LevelWarn, text, "variable", name, "line", line) }
 	if m := beforeComment.FindStringSubmatch(text); m != nil && value != m[1]+m[2]+m[3] {
-		if l.refuses(name, value) {
+		switch {
+		case l.refuses(name, value):
 			value = m[1] + m[2] + m[3]
-		} else {
-			warn("the quotes or the comment in .env become part of the value: move the comment to a line of its own")
+		case quoted(text): // "whippet up" writes every value in quotes, without escapes
+			warn("all text between the outer quotes in .env is the value, including #: move any comment to a line of its own")
+		default:
+			l.problem(&Problem{Key: name, Where: l.dotenv + ":" + strconv.Itoa(line),
+				Takes: "the quotes or the comment may be part of the value: move the comment to a line of its own, or quote the whole value"})
 		}
 	}
 	if !strings.HasPrefix(text, "'") && reference.MatchString(value) {

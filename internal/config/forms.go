@@ -6,16 +6,18 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
 )
+
+// paddedValue follows the name of a value that is used verbatim, such as a password.
+const paddedValue = " begins or ends with white space, which is part of the value"
 
 // assign sets a key. Text that is invalid only because of its case, or of white space or quotes around it, is corrected. Text that is
 // valid as it stands keeps its meaning, with a warning if that is unlikely to be the intended one.
 func (l *loader) assign(c *Config, k key, v any) error {
 	err := k.set(c, v)
 	text, ok := v.(string)
-	trimmed := textfile.Trim(text)
+	trimmed := strings.TrimSpace(text)
 	if !ok || trimmed == "" {
 		return err
 	}
@@ -29,8 +31,8 @@ func (l *loader) assign(c *Config, k key, v any) error {
 		return err
 	}
 	where := l.origins[k.path].Where
-	if stray := textfile.Stray(text); stray != "" && k.get(c) == v && k.path != "encryption.key" { // white space separates keys
-		l.rep.note(slog.LevelWarn, k.path+" "+stray+", which is part of the value", "where", where)
+	if text != strings.TrimSpace(text) && k.get(c) == v && k.path != "encryption.key" { // white space separates keys
+		l.rep.note(slog.LevelWarn, k.path+paddedValue, "where", where)
 	}
 	if l.origins[k.path].Source == "file" && bracedReference.MatchString(text) {
 		l.rep.note(slog.LevelWarn, "${...} is literal in the configuration file: variables are not expanded", "key", k.path, "where", where)
@@ -69,7 +71,7 @@ func addressRemedy(key string, v any) string {
 // turn authentication off.
 func toToken(v any) (string, error) {
 	text, err := toString(v)
-	if trimmed := textfile.Trim(text); trimmed != "" {
+	if trimmed := strings.TrimSpace(text); trimmed != "" {
 		text = trimmed
 	}
 	return text, err

@@ -55,7 +55,7 @@ func TestDotenvForms(t *testing.T) {
 			t.Errorf("%q: %+v, %v", text, c, err)
 		}
 	}
-	for _, text := range []string{"set " + line, "$env:" + line, strings.ToLower(line), `WHIPPET_CLUSTER_NAME="mine" # comment`} {
+	for _, text := range []string{"set " + line, "$env:" + line, strings.ToLower(line)} {
 		if _, report, err := load(t, "", "WHIPPET_ENV_PATH="+saved(t, text)); err != nil || !strings.Contains(notes(report), "line=1") {
 			t.Errorf("%q: no warning, %v", text, err)
 		}
@@ -75,7 +75,7 @@ func TestValueForms(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 	got := notes(report)
-	for _, want := range []string{"M is read as minutes", "ROOT_PASSWORD ends with a newline", "cluster.name ends with a carriage return"} {
+	for _, want := range []string{"M is read as minutes", "ROOT_PASSWORD" + paddedValue, "cluster.name" + paddedValue} {
 		if !strings.Contains(got, want) || strings.Count(got, "level=WARN") != 3 || strings.Contains(got, "hunter2") {
 			t.Errorf("want three warnings, one with %q:\n%s", want, got)
 		}
@@ -89,9 +89,16 @@ func TestDotenvComments(t *testing.T) {
 			t.Errorf("%s: %v\n%s", value, err, notes(report))
 		}
 	}
-	// A value that its key accepts keeps the meaning that earlier releases gave it.
+	for _, value := range []string{`"hunter2" # c`, `'hunter2'# c`, "hunter2\t# c", `"hunter2 #u" # c`} {
+		for _, name := range []string{"WHIPPET_NODE_ZONE", "WHIPPET_ROOT_PASSWORD", "WHIPPET_HTTP_METRICS_TOKEN"} {
+			_, _, err := load(t, "", "WHIPPET_ENV_PATH="+saved(t, "\n"+name+"="+value))
+			if err == nil || !strings.Contains(err.Error(), "file:2): the quotes or the comment") || strings.Contains(err.Error(), "hunter2") {
+				t.Errorf("%s=%s: %v", name, value, err)
+			}
+		}
+	}
 	for value, want := range map[string][2]string{
-		`"eu" # c`: {`"eu"`, "become part"}, "eu\t# c": {"eu\t# c", "become part"}, `"e #u" # c`: {`"e`, "become part"}, `"e #u"`: {"e #u"},
+		`'e'#u'`: {"e'#u", "outer quotes"}, `""eu""`: {`"eu"`}, `"e #u"`: {"e #u"},
 		"eu # c": {"eu"}, "${REGION}": {"${REGION}", "not expanded"}, `"$REGION"`: {"$REGION", "not expanded"}, "'${A}'": {"${A}"},
 	} {
 		c, report, err := load(t, "", "WHIPPET_ENV_PATH="+saved(t, "OTHER=${X}\nWHIPPET_NODE_ZONE="+value))
@@ -130,8 +137,8 @@ func TestForeignSyntaxIsNamed(t *testing.T) {
 		"tcp.address = 'tcp://:8090'":        "without the prefix tcp://",
 		"[[kafka.listeners]]\nname = 'a'\naddress = ':1'\nadvertised = ['OUTSIDE://a:1']": "without the prefix OUTSIDE://",
 		"process.roles=broker,controller\nnum.partitions=6":                               "for num.partitions, use kafka.default_partitions",
-		"num.partitions = 6\nkafka.address = 127.0.0.1:9092":                              ":2:22: the value of kafka.address needs quotes",
-		"node.zone =\u00a0'eu'":  "no-break space",
+		"num.partitions = 6\nkafka.address = 127.0.0.1:9092":                              ":2:22: toml: ",
+		"node.zone =\u00a0'eu'":  ":1:12: toml: unexpected character",
 		"path = 'a'\npath = 'b'": "already defined",
 	} {
 		if _, _, err := load(t, text); err == nil || !strings.Contains(err.Error(), want) {

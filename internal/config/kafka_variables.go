@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
 )
 
@@ -32,7 +31,7 @@ type properties map[string]property
 func propertiesOf(env map[string]string) properties {
 	p := properties{}
 	for _, variable := range slices.Sorted(maps.Keys(env)) {
-		value := textfile.Trim(env[variable])
+		value := strings.TrimSpace(env[variable])
 		if quoted(value) { // Compose keeps the quotes of "- NAME='value'"
 			value = value[1 : len(value)-1]
 		}

@@ -3,8 +3,7 @@ package config
 import (
 	"fmt"
 	"log/slog"
-
-	"github.com/whippetmq/whippet/internal/base/textfile"
+	"strings"
 )
 
 // Root holds what was given for the root user. It takes effect at the first start on an empty data directory, and with Reset. The password
@@ -35,8 +34,8 @@ func rootFrom(env map[string]string, def bool, rep *Report) Root {
 		rep.note(slog.LevelWarn, "--with-default-root-credentials ignored: WHIPPET_ROOT_USERNAME and WHIPPET_ROOT_PASSWORD are set")
 	}
 	for _, name := range []string{"IGGY_ROOT_USERNAME", "IGGY_ROOT_PASSWORD"} {
-		if stray := textfile.Stray(env[name]); stray != "" {
-			rep.note(slog.LevelWarn, OwnName(name)+" "+stray+", which is part of the value")
+		if env[name] != strings.TrimSpace(env[name]) {
+			rep.note(slog.LevelWarn, OwnName(name)+paddedValue)
 		}
 	}
 	return r

@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
-// syntaxError explains why a file is not TOML. The parser's own message names only the byte at which it stopped.
+// syntaxError adds the position to the parser's error. For Kafka's server.properties, it lists the equivalent keys instead.
 func syntaxError(name string, text []byte, err error) error {
 	if equivalents := brokerProperties(text); equivalents != "" {
 		return fmt.Errorf("%s has Kafka's broker properties, but the configuration must be TOML with Whippet's keys "+
@@ -21,9 +21,6 @@ func syntaxError(name string, text []byte, err error) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	line, column := de.Position()
-	if cause := textfile.ExplainTOML(text, line); cause != "" {
-		return fmt.Errorf("%s:%d:%d: %s", name, line, column, cause)
-	}
 	return fmt.Errorf("%s:%d:%d: %w", name, line, column, err)
 }
 

@@ -3,6 +3,7 @@ package textfile
 import (
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf16"
 )
 
@@ -17,7 +18,7 @@ type Property struct {
 func Properties(document []byte) (entries []Property) {
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(document)), "\n")
 	for i := 0; i < len(lines); i++ {
-		line := strings.TrimLeftFunc(lines[i], invisible)
+		line := strings.TrimLeftFunc(lines[i], unicode.IsSpace)
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue
 		}
@@ -25,14 +26,14 @@ func Properties(document []byte) (entries []Property) {
 		for continues(line) && i+1 < len(lines) {
 			joined.WriteString(line[:len(line)-1])
 			i++
-			line = strings.TrimLeftFunc(lines[i], invisible)
+			line = strings.TrimLeftFunc(lines[i], unicode.IsSpace)
 		}
 		key, raw := joined.String()+line, ""
-		if end := strings.IndexFunc(key, func(r rune) bool { return r == '=' || r == ':' || invisible(r) }); end >= 0 {
-			key, raw = key[:end], Trim(key[end:])
+		if end := strings.IndexFunc(key, func(r rune) bool { return r == '=' || r == ':' || unicode.IsSpace(r) }); end >= 0 {
+			key, raw = key[:end], strings.TrimSpace(key[end:])
 		}
 		if strings.HasPrefix(raw, "=") || strings.HasPrefix(raw, ":") {
-			raw = Trim(raw[1:])
+			raw = strings.TrimSpace(raw[1:])
 		}
 		entries = append(entries, Property{Key: key, Value: unescape(raw), Raw: raw})
 	}

@@ -9,18 +9,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
-	"unicode"
-	"unicode/utf8"
-)
 
-// BOM is the byte order mark in UTF-8.
-const BOM = "\uFEFF"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
 
 // maxFileBytes is far above any settings file or certificate bundle, and keeps a file that was named by mistake out of memory.
 const maxFileBytes = 16 << 20
 
-var errNUL = errors.New("the text contains NUL bytes, as UTF-16 without a byte order mark does: save it as UTF-8")
+var errNotText = errors.New("the text is neither UTF-8 nor valid UTF-16 with a byte order mark: save it as UTF-8")
+
+// replacement is what the decoder writes in place of malformed UTF-16.
+var replacement = []byte("\uFFFD")
 
 // Read returns the decoded contents of a file. If it cannot be opened or read, the error is an [os.PathError].
 func Read(name string) ([]byte, error) {
@@ -48,19 +48,23 @@ func ReadFrom(r io.Reader, name string) ([]byte, error) {
 	return text, nil
 }
 
-// Decode converts a whole document. The result may share memory with raw.
-func Decode(raw []byte) (text []byte, err error) {
-	text = bytes.TrimPrefix(raw, []byte(BOM))
-	if len(raw) > 0 && raw[0] >= 0xFE {
-		if text, err = io.ReadAll(NewReader(bytes.NewReader(raw))); err != nil {
-			return nil, err
-		}
+// Decode converts a whole document. It refuses what is not text, because a setting would otherwise be dropped, or a secret changed.
+func Decode(raw []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(newDecoder(), raw)
+	if err != nil {
+		return nil, err
 	}
-	if bytes.IndexByte(bytes.TrimRight(text, "\x00"), 0) >= 0 { // some tools end a PEM file with NUL
-		return nil, errNUL
+	replaced := bytes.Contains(text, replacement) && !bytes.Contains(raw, replacement)
+	if replaced || bytes.Contains(bytes.TrimRight(text, "\x00"), []byte{0}) { // some tools end a PEM file with NUL
+		return nil, errNotText
 	}
 	return text, nil
 }
+
+// NewReader decodes a stream of any length. Unlike [Decode], it replaces malformed UTF-16 with U+FFFD.
+func NewReader(r io.Reader) io.Reader { return transform.NewReader(r, newDecoder()) }
+
+func newDecoder() transform.Transformer { return unicode.BOMOverride(transform.Nop) }
 
 // KeyPair loads a certificate and its private key from PEM files.
 func KeyPair(certFile, keyFile string) (*tls.Certificate, error) {
@@ -74,37 +78,4 @@ func KeyPair(certFile, keyFile string) (*tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	return &pair, err
-}
-
-// Trim removes the white space and the BOM that a value picks up when it is copied from a file.
-func Trim(value string) string { return strings.TrimFunc(value, invisible) }
-
-// Stray describes a character that [Trim] would remove, as in "ends with a newline", or returns "". It is for warnings about
-// values that must be used verbatim, such as passwords.
-func Stray(value string) string {
-	if r, _ := utf8.DecodeLastRuneInString(value); invisible(r) {
-		return "ends with " + describe(r)
-	}
-	if r, _ := utf8.DecodeRuneInString(value); invisible(r) {
-		return "begins with " + describe(r)
-	}
-	return ""
-}
-
-func invisible(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' }
-
-func describe(r rune) string {
-	switch r {
-	case '\n':
-		return "a newline"
-	case '\r':
-		return "a carriage return"
-	case '\t':
-		return "a tab"
-	case ' ':
-		return "a space"
-	case '\uFEFF':
-		return "a byte order mark"
-	}
-	return fmt.Sprintf("the white space character %U", r)
 }

@@ -11,7 +11,11 @@ func TestBodyForms(t *testing.T) {
 	root := startAsRoot(t)
 	root.topic()
 	const topics, balanced = "POST /streams/s/topics", `{"partitioning":{"kind":"balanced"},"messages":`
-	root.want(200, "POST /streams", "\uFEFF"+`{"name":"bom"}`)
+	for body, cause := range map[string]string{"\uFEFF{}": `\ufeff`, "\xFF\xFE{\x00}\x00": "not UTF-8"} {
+		if a := root.want(400, "POST /streams", body); !strings.Contains(string(a.body), cause) {
+			t.Errorf("%q: %s", body, a.body)
+		}
+	}
 	root.want(200, "POST /personal-access-tokens", `{"name":"week","expiry":"7d"}`)
 	root.want(200, topics, `{"name":"plain","partitions_count":1}`)
 	a := root.want(200, topics, `{"name":"full","partitions_count":1,"durability":"persisted","segment_size":2097152,"message_expiry":"1.5h",

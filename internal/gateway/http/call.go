@@ -16,7 +16,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/base/memory"
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -206,9 +205,7 @@ func (c *call) read() []byte {
 		body = body[:len(body)+n]
 		switch {
 		case errors.Is(err, io.EOF):
-			if body, err = textfile.Decode(body); err != nil {
-				c.badRequest("cannot read the request body: %v", err)
-			} else if !utf8.Valid(body) {
+			if !utf8.Valid(body) {
 				c.badRequest("the body is not UTF-8")
 			}
 			c.received = body

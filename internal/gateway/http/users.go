@@ -3,8 +3,8 @@ package http
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -62,7 +62,7 @@ func (c *call) logIn(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) e
 func (c *call) token() string {
 	var b struct{ Token string }
 	c.body(&b, "token")
-	return textfile.Trim(b.Token)
+	return strings.TrimSpace(b.Token)
 }
 
 func loginWithToken(c *call) error {

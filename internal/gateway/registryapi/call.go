@@ -14,7 +14,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/jsonfield"
 	"github.com/whippetmq/whippet/internal/base/memory"
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/registry"
 	"github.com/whippetmq/whippet/internal/state/schemas"
@@ -197,9 +196,6 @@ func (c *call) decode(into any) error {
 	body, err := io.ReadAll(io.LimitReader(c.r.Body, maxBody+1))
 	if len(body) > maxBody {
 		return errBodyTooLarge
-	}
-	if err == nil {
-		body, err = textfile.Decode(body)
 	}
 	if err == nil && !utf8.Valid(body) {
 		err = errors.New("it is not UTF-8")

@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2/unstable"
-
-	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 // The library's decoder takes quadratic time in the number of tables, ignores the case of keys, and keeps no positions. So this file
@@ -65,7 +63,7 @@ func parseDocument(text []byte) (*node, error) {
 	}
 	if syntax, ok := errors.AsType[*unstable.ParserError](p.Error()); ok {
 		line := root.doc.lineAt(int(p.Range(syntax.Highlight).Offset))
-		return nil, fmt.Errorf("line %d: %s", line, cmp.Or(textfile.ExplainTOML(text, line), "invalid TOML: "+syntax.Message))
+		return nil, fmt.Errorf("line %d: invalid TOML: %s", line, syntax.Message)
 	}
 	return root, cmp.Or(p.Error(), root.doc.err)
 }

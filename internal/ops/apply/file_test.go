@@ -116,8 +116,8 @@ func TestBadFileNamesItsLine(t *testing.T) {
 	many := "[" + strings.Repeat("'a',", 400) + "]"
 	for text, want := range map[string]string{
 		"# nothing\n":                                "the file lists no streams",
-		"topics:\n  - a":                             "line 1: the file must be TOML, not YAML",
-		"[topics.a]\npartitions = six":               "line 2: the value of partitions needs quotes",
+		"topics:\n  - a":                             "line 1: invalid TOML: expected '=' after key",
+		"[topics.a]\npartitions = six":               "line 2: invalid TOML: unexpected character",
 		"[topics.a]\nconfigs = {":                    "line 2: invalid TOML",
 		"\n[topic.a]":                                "line 2: topic: unknown key: use one of streams, topics, queues, users",
 		"[Topics.a]":                                 "line 1: Topics: unknown key",

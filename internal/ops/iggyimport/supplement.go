@@ -2,7 +2,6 @@ package iggyimport
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -38,7 +36,7 @@ func ParseSupplement(document []byte) (s Supplement, err error) {
 		Users     map[string]Secrets `toml:"users"`
 	}
 	if err := toml.NewDecoder(bytes.NewReader(document)).DisallowUnknownFields().Decode(&file); err != nil {
-		return s, explainTOML(document, err)
+		return s, explainTOML(err)
 	}
 	for i, id := range slices.Concat(file.Consumers, file.External) {
 		c := wire.Consumer{Kind: wire.ConsumerSingle}
@@ -71,7 +69,8 @@ func ParseSupplement(document []byte) (s Supplement, err error) {
 	return s, nil
 }
 
-func explainTOML(document []byte, err error) error {
+// explainTOML omits the parser's message, which may quote a password.
+func explainTOML(err error) error {
 	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		line, _ := unknown.Errors[0].Position()
 		return fmt.Errorf("line %d: unknown key; %s. Quote a name that has a dot", line, supplementForm)
@@ -79,7 +78,7 @@ func explainTOML(document []byte, err error) error {
 	const invalid = "invalid TOML or a repeated key; " + supplementForm
 	if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, _ := syntax.Position()
-		return fmt.Errorf("line %d: %s", line, cmp.Or(textfile.ExplainTOML(document, line), invalid))
+		return fmt.Errorf("line %d: %s", line, invalid)
 	}
 	return errors.New(invalid)
 }
