@@ -19,13 +19,13 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// TestDataDirectories opens what a release left behind when it was killed. test/integration/storage/olddata_test.go does so for earlier
-// commits.
+// TestDataDirectories opens what a release left behind when all its nodes were killed or shut down.
+// test/integration/storage/olddata_test.go does so for earlier commits.
 func TestDataDirectories(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, dir string) {
 		for name, l := range layouts {
-			if l.joined > 0 && isFirstRelease(dir) {
+			if l.joined > 0 && isFirstRelease(dir) || l.stopped && !hasStoppedLayouts(dir) {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {
@@ -33,6 +33,10 @@ func TestDataDirectories(t *testing.T) {
 				files := unpack(t, filepath.Join(dir, name+".zip"))
 				options := l.options(files)
 				options.Set, options.ClockFile = encryption(), recordedClock(t, files)
+				if l.stopped {
+					checkFixture(t, harness.New(t, options), files, 0)
+					return
+				}
 				for _, data := range options.Data {
 					assumeLostPageCache(t, data)
 				}

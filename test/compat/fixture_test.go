@@ -44,11 +44,15 @@ var backups = map[string][]string{"plain": nil, "encrypted": {"--encryption-key"
 
 // A layout is the cluster of a fixture with data directories.
 type layout struct {
-	founders int // 1 = a standalone node
-	joined   int // nodes that joined the standalone node after the first half of the writes
+	founders int  // 1 = a standalone node
+	joined   int  // nodes that joined the standalone node after the first half of the writes
+	stopped  bool // the nodes were shut down gracefully, and not killed
 }
 
-var layouts = map[string]layout{"one-node": {founders: 1}, "three-nodes": {founders: 3}, "grown": {founders: 1, joined: 3}}
+var layouts = map[string]layout{
+	"one-node": {founders: 1}, "three-nodes": {founders: 3}, "grown": {founders: 1, joined: 3},
+	"one-node-stopped": {founders: 1, stopped: true}, "three-nodes-stopped": {founders: 3, stopped: true},
+}
 
 // kafka reports whether the nodes have a Kafka listener. The harness gives none to the founders of a cluster.
 func (l layout) kafka() bool { return l.founders == 1 }
@@ -98,8 +102,12 @@ func recordLayout(t *testing.T, l layout, dir, name string) {
 	if l.joined > 0 {
 		recordBackups(t, c, files, dir)
 	}
-	killForRecording(t, c)
-	if alone {
+	if l.stopped {
+		stopForRecording(t, c)
+	} else {
+		killForRecording(t, c)
+	}
+	if alone && !l.stopped {
 		dropJournaledWrites(t, c.Node(0).Dir)
 	}
 	pack(t, files, filepath.Join(dir, name+".zip"))
@@ -112,6 +120,13 @@ func recordTime(t *testing.T, files string) {
 func killForRecording(t *testing.T, c *harness.Cluster) {
 	for _, n := range c.Nodes() {
 		must(t, n.Kill())
+		removeRecreatedFiles(t, n)
+	}
+}
+
+func stopForRecording(t *testing.T, c *harness.Cluster) {
+	must(t, c.StopAll(bounded(t)))
+	for _, n := range c.Nodes() {
 		removeRecreatedFiles(t, n)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/testkit/testbin"
@@ -26,13 +27,15 @@ const (
 	fourthRelease = "163dc45e"
 	// fifthRelease delays no records, prunes no backups, and restores no single topic.
 	fifthRelease = "7aa29869"
+	// previousRelease is the one whose manual interfaceFile follows.
+	previousRelease = "db26d107"
 )
 
 var recordAs = flag.String("record", "", "record this checkout as the release with the given commit")
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// TestRecord writes the baselines and fixtures of a release.
+// TestRecord writes the fixtures of a release, and replaces the recorded interface.
 func TestRecord(t *testing.T) {
 	if *recordAs == "" {
 		t.Skip("needs -record")
@@ -42,15 +45,12 @@ func TestRecord(t *testing.T) {
 	t.Setenv(harness.BinaryVariable, binary)
 	dir := filepath.Join("testdata", *recordAs)
 	must(t, os.Mkdir(dir, 0o755)) // fails for a release that is already recorded
-	recordAPI(t, dir)
-	recordSurfaces(t, dir)
-	recordChart(t, dir)
 	recordDelays(t, dir)
 	recordPrune(t, dir)
 	recordTopicRestore(t, dir)
 	recordRegistry(t, dir)
 	recordImport(t, dir)
-	recordServices(t, dir)
+	recordInterface(t, recordServices(t, dir))
 	recordData(t, dir)
 }
 
@@ -58,6 +58,7 @@ func TestRecord(t *testing.T) {
 func eachRelease(t *testing.T, test func(t *testing.T, dir string)) {
 	t.Helper()
 	releases, err := os.ReadDir("testdata")
+	releases = slices.DeleteFunc(releases, func(e fs.DirEntry) bool { return !e.IsDir() })
 	if err != nil || len(releases) == 0 {
 		t.Fatalf("no release is recorded: %v", err)
 	}
@@ -78,6 +79,11 @@ func hasRegistryAndImport(dir string) bool {
 
 func hasDelaysAndPrunes(dir string) bool {
 	return hasRegistryAndImport(dir) && filepath.Base(dir) != fifthRelease
+}
+
+// hasStoppedLayouts reports whether a release was also recorded after a graceful shutdown of all nodes.
+func hasStoppedLayouts(dir string) bool {
+	return !slices.Contains([]string{secondRelease, thirdRelease, fourthRelease, fifthRelease, previousRelease}, filepath.Base(dir))
 }
 
 func must(t *testing.T, err error) {

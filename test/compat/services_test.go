@@ -23,7 +23,6 @@ import (
 // store, the source of the node's mirror, and a backup.
 const (
 	servicesArchive = "services.zip"
-	servicesMetrics = "services-metrics.txt" // includes those that a node exports only while a service is in use
 )
 
 // Each service has two sets of objects, named after where their state is when the node is killed. The second is encrypted.
@@ -108,7 +107,18 @@ func (s *site) metrics(t *testing.T) surface {
 	return scrape(t, "http://"+s.cluster.Node(0).HTTPAddr())
 }
 
-func recordServices(t *testing.T, dir string) {
+func (s *site) awaitMetrics(t *testing.T, want surface) {
+	harness.Eventually(t, harness.Patience, "the documented metrics", func(ctx context.Context) error {
+		must(t, s.kafka.Ping(ctx)) // request metrics appear with the first request
+		if missing := s.metrics(t).lacks(want); len(missing) > 0 {
+			return fmt.Errorf("removed: %q", missing)
+		}
+		return nil
+	})
+}
+
+// recordServices returns the metrics that the node has exported while its services were in use.
+func recordServices(t *testing.T, dir string) surface {
 	files := t.TempDir()
 	s := startSite(t, files, "node", map[string]string{}, startSite(t, files, "source", map[string]string{}, nil))
 	for _, service := range servicesOf(dir) {
@@ -124,11 +134,12 @@ func recordServices(t *testing.T, dir string) {
 	}
 	// The backup waits a minute for the open transactions. Meanwhile both nodes write recovery points with all of the above.
 	runCommand(t, s.cluster, "backup", "create", filepath.Join(files, "backup"))
-	writeFile(t, filepath.Join(dir, servicesMetrics), []byte(s.metrics(t).String()))
+	exported := s.metrics(t)
 	recordTime(t, files)
 	killForRecording(t, s.cluster)
 	killForRecording(t, s.source.cluster)
 	pack(t, files, filepath.Join(dir, servicesArchive))
+	return exported
 }
 
 func TestServices(t *testing.T) {
@@ -154,14 +165,9 @@ func TestServices(t *testing.T) {
 			for _, name := range []string{inCheckpoint, inLog} {
 				runCommand(t, s.cluster, "mirror", "update", name, "--bootstrap", s.source.address())
 			}
-			recorded := parseSurface(string(readFile(t, filepath.Join(dir, servicesMetrics))))
-			harness.Eventually(t, harness.Patience, "the released metrics", func(ctx context.Context) error {
-				must(t, s.kafka.Ping(ctx)) // request metrics appear with the first request
-				if missing := s.metrics(t).lacks(recorded); len(missing) > 0 {
-					return fmt.Errorf("removed: %q", missing)
-				}
-				return nil
-			})
+			if filepath.Base(dir) == previousRelease {
+				s.awaitMetrics(t, documented(t, serviceMetric))
+			}
 			check(t, s, dir)
 		})
 		t.Run("backup", func(t *testing.T) {

@@ -36,8 +36,8 @@ func recordingPath(version uint16) string {
 // A stored entry must keep the result that it had under its cluster version. Otherwise a replica that replays it diverges from one
 // that has it in a checkpoint. A failure means that a rule of replay has changed: fix the code, and never edit a recording.
 //
-// The logs come from workload_test.go. Those up to version 15 were recorded during the development of 0.8.0, not by the releases
-// themselves, whose own logs and checkpoints test/compat replays.
+// The logs come from workload_test.go. Those up to version 15 were recorded during the development of 0.8.0, and 0.7.0 computes the
+// same results. A few of their entries are ones that older releases never proposed. test/compat replays the releases' own logs.
 func TestRecordedLogsKeepTheirResults(t *testing.T) {
 	for version := uint16(4); version <= lastReleasedVersion; version++ {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
