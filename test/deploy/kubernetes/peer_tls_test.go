@@ -51,7 +51,8 @@ func TestExistingInstallationEncryptsOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
 	r.chart = previousChart(t)
-	r.install(quick, "image.tag="+previousVersion)
+	r.install(quick, "image.tag="+previousVersion, "tls.betweenNodes=false")
+	r.upgrade("tls.betweenNodes=") // as in an installation from before that value existed
 	r.checkRecords()
 	r.chart = *chart
 	expectAll(t, r.helm(r.chartArguments("upgrade", []string{"--reuse-values"})...), "does not encrypt the links")
@@ -66,7 +67,7 @@ func TestExistingInstallationEncryptsOnlyOnRequest(t *testing.T) {
 	expectAll(t, err.Error(), "would split the running cluster", "uninstall whippet --cascade foreground --wait")
 	r.expectKept(before)
 
-	r.helm("rollback", "whippet", "1")
+	r.helm("rollback", "whippet", "2")
 	r.awaitReady()
 	r.expectEncryptedLinks(false)
 	r.reinstall("image.tag=")

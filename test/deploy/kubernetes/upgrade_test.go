@@ -10,8 +10,8 @@ import (
 
 // The previous release.
 const (
-	previousCommit  = "48906eb5"
-	previousVersion = "0.6.0"
+	previousCommit  = "db26d107"
+	previousVersion = "0.7.0"
 )
 
 func previousChart(t *testing.T) string {
