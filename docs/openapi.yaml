@@ -199,8 +199,8 @@ paths:
   /pin:
     get:
       summary: |
-        Get the pin of an object, by the names or ids that a later request will use. The status is 404 if the object does not exist, if
-        the caller may not see it, and before cluster version 12.
+        Get the pin of an object, by the names or ids that a later request will use. The status is 404 if the object does not exist, or if
+        the caller may not see it.
       parameters:
         - name: kind
           in: query
@@ -1629,7 +1629,7 @@ components:
         activity: {$ref: "#/components/schemas/QueueActivity"}
     QueueActivity:
       type: object
-      description: Absent if the partition is unavailable, and below cluster version 15
+      description: Absent if the partition is unavailable
       additionalProperties: false
       required: [idle_ms, next_due_ms, scheduled, blocked, blocked_ms]
       properties:

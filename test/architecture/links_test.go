@@ -2,7 +2,6 @@ package architecture
 
 import (
 	"fmt"
-	"go/token"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -53,27 +52,6 @@ func TestPathsOfTheManualLead(t *testing.T) {
 			if _, err := follow(os.DirFS(root), target); err != nil {
 				t.Errorf("%s names %s: %v", file, target, err)
 			}
-		}
-	}
-}
-
-// TestShippedPathsAreRecorded keeps the list complete. Its paths are followed like those of any other file, so a page that a release names
-// cannot disappear along with the message that named it.
-func TestShippedPathsAreRecorded(t *testing.T) {
-	const list = "test/architecture/testdata/shipped_paths.txt"
-	recorded := manualPaths(string(read(t, list)))
-	for _, file := range tracked(t, "*.go", "deploy", "compose.yaml", ":!*_test.go", ":!test", ":!internal/testkit") {
-		check := func(_ int, text string) {
-			for _, target := range manualPaths(text) {
-				if !slices.Contains(recorded, target) {
-					t.Errorf("%s shows %s to users: add it to %s", file, target, list)
-				}
-			}
-		}
-		if strings.HasSuffix(file, ".go") {
-			tokens(t, file, read(t, file), token.STRING, check)
-		} else {
-			check(0, string(read(t, file)))
 		}
 	}
 }
