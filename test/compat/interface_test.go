@@ -34,7 +34,9 @@ import (
 const interfaceFile = "testdata/interface.txt"
 
 // deliberateBreaks has the entries of interfaceFile that this release removes, each with a text of its step in UPGRADING.md.
-var deliberateBreaks = map[string]string{}
+var deliberateBreaks = map[string]string{
+	"chart founders": "The chart value `founders`",
+}
 
 // A surface maps names to their properties: a command to its flags, a metric to its labels.
 type surface map[string][]string
