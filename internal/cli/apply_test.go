@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/applycmd"
 	"github.com/whippetmq/whippet/internal/testkit/speed"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
@@ -86,7 +87,7 @@ func (r applyRig) try(line, stdin string) (code int, output string) {
 	out := &observedOutput{printed: r.printed}
 	code = Run(r.ctx, Process{
 		Name: "whippet", Args: append(strings.Fields(line), "--connect", r.connect), Stdin: strings.NewReader(stdin), Stdout: out, Stderr: out,
-		Getenv: func(name string) string { return map[string]string{"PASSWORD": billingPassword}[name] }, dialer: r.dialer,
+		Getenv: func(name string) string { return map[string]string{"PASSWORD": billingPassword}[name] }, Dialer: r.dialer,
 	})
 	return code, out.text.String()
 }
@@ -444,7 +445,7 @@ func TestApplyNeedsPermissionToDeleteRecords(t *testing.T) {
 			"several steps change how long", "--allow-deletion")
 
 		_, output := r.try("apply - --allow-deletion --json", shorter)
-		var doc applyView
+		var doc applycmd.View
 		_, document, _ := strings.Cut(output, "{")
 		err := json.Unmarshal([]byte("{"+document), &doc)
 		if err != nil || len(doc.Steps) != 2 || !doc.Steps[1].Done || doc.Steps[1].Deletes["a"] == "" ||

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/whippetmq/whippet/internal/cli/servercmd"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
@@ -20,7 +21,7 @@ func nodesOf(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	b, err := os.ReadFile(ts.MkAbs(args[0]))
 	ts.Check(err)
-	var doc readyDocument
+	var doc servercmd.ReadyDocument
 	ts.Check(json.Unmarshal(b, &doc))
 	for i, n := range doc.Nodes {
 		_, port, err := net.SplitHostPort(n.TCP)

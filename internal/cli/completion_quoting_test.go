@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/core"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -34,7 +35,7 @@ func TestCompletionQuotesNames(t *testing.T) {
 	env := map[string]string{"WHIPPET_HOME": dir, "WHIPPET_CONNECT": node.ConnectionString(), "WHIPPET_KEYRING": "off"}
 	var candidates bytes.Buffer
 	Run(t.Context(), Process{
-		Args: []string{completeCommand, "consumer-group", "get", "shop", "my orders", ""}, Stdin: strings.NewReader(""),
+		Args: []string{core.CompleteCommand, "consumer-group", "get", "shop", "my orders", ""}, Stdin: strings.NewReader(""),
 		Stdout: &candidates, Stderr: &candidates, Getenv: func(k string) string { return env[k] },
 	})
 	if want := strings.Join(offered, "\t\n") + "\t\n"; candidates.String() != want {
@@ -46,7 +47,7 @@ func TestCompletionQuotesNames(t *testing.T) {
 		t.Skip("bash is not installed")
 	}
 	must(nil, os.WriteFile(filepath.Join(dir, "offered"), candidates.Bytes(), 0o600))
-	cmd := exec.CommandContext(t.Context(), bash, "-c", completionScripts["bash"]+`
+	cmd := exec.CommandContext(t.Context(), bash, "-c", new(Process).CompletionScript("bash")+`
 		whippet() { [[ $5 == 'my orders' ]] && cat offered; }
 		COMP_WORDS=(whippet consumer-group get shop 'my\ orders' '') COMP_CWORD=5
 		_whippet

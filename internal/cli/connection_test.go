@@ -10,7 +10,9 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/argv"
 	"github.com/whippetmq/whippet/internal/cli/connect"
+	"github.com/whippetmq/whippet/internal/cli/core"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
@@ -33,15 +35,15 @@ func optionsOf(t *testing.T, line, variable, context string) (client.Options, er
 	if err != nil {
 		t.Fatal(err)
 	}
-	kctx, err := parser.Parse(expandShorts(parser.Model, p.Args))
+	kctx, err := parser.Parse(argv.ExpandShorts(parser.Model, p.Args))
 	if err != nil {
 		return client.Options{}, err
 	}
-	inv := &invocation{Process: p, ctx: t.Context(), globals: &g.Globals}
-	if err := inv.start(kctx); err != nil {
+	inv := &core.Invocation{Process: p, Ctx: t.Context(), Globals: &g.Globals}
+	if err := inv.Start(kctx); err != nil {
 		return client.Options{}, err
 	}
-	plan, err := inv.newPlan(connect.Decide)
+	plan, err := inv.NewPlan(connect.Decide)
 	return plan.Options, err
 }
 

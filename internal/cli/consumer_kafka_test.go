@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/internal/cli/groupcmd"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -22,7 +23,7 @@ func TestManageKafkaGroups(t *testing.T) {
 			t.Errorf("%s: exit code %d\n%s", line, code, out)
 		}
 	}
-	next := func(consumer string) (group kafkaGroupView) {
+	next := func(consumer string) (group groupcmd.KafkaGroupView) {
 		t.Helper()
 		if err := json.Unmarshal([]byte(mustRun(t, connect, "--json consumer get a "+consumer)), &group); err != nil {
 			t.Fatal(err)

@@ -47,7 +47,7 @@ func TestLagOfATopicDoesNotWaitForAnother(t *testing.T) {
 	s := whippettest.Start(t)
 	mustRun(t, s.ConnectionString(), "stream create s", "topic create s blocked 1", "topic create s healthy 1",
 		"consumer-group create s healthy billing")
-	const requestsPerTopic = 4 // see listedReaders
+	const requestsPerTopic = 4 // see groupcmd.listedReaders
 	healthy := make(chan struct{}, 64)
 	awaitHealthy := sync.OnceFunc(func() {
 		for range requestsPerTopic {

@@ -6,6 +6,10 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/whippetmq/whippet/internal/cli/argv"
+	"github.com/whippetmq/whippet/internal/cli/core"
+	"github.com/whippetmq/whippet/internal/cli/groupcmd"
 )
 
 // newParserFor builds a parser for p.Args. Building all commands takes longer than most of them take to run, so the parser has only the
@@ -22,7 +26,7 @@ func newParserFor(g *grammar, p Process) (*kong.Kong, error) {
 		}
 	}
 	parser, err := newParser(g, p, kong.IgnoreFields(omitted...))
-	if err != nil || startsWithCommand(parser.Model, expandShorts(parser.Model, p.Args)) {
+	if err != nil || startsWithCommand(parser.Model, argv.ExpandShorts(parser.Model, p.Args)) {
 		return parser, err
 	}
 	return newParser(g, p)
@@ -46,7 +50,7 @@ func splitCommands(parent reflect.Type, args []string) (named []reflect.StructFi
 
 func namesCommand(arg string, command reflect.StructField) bool {
 	return arg == command.Tag.Get("name") || arg != "" && slices.Contains(strings.Split(command.Tag.Get("aliases"), ","), arg) ||
-		arg == "g" && command.Type == reflect.TypeFor[kafkaGroupCmd]() // see expandGroupAlias
+		arg == "g" && command.Type == reflect.TypeFor[groupcmd.Cmd]() // see argv.expandGroupAlias
 }
 
 // startsWithCommand reports whether the first argument after the long global options names a command of app.
@@ -54,14 +58,14 @@ func startsWithCommand(app *kong.Application, args []string) bool {
 	for i := 0; i < len(args); i++ {
 		option, long := strings.CutPrefix(args[i], "--")
 		if !long {
-			return childNamed(app.Node, args[i]) != nil
+			return core.ChildNamed(app.Node, args[i]) != nil
 		}
 		name, _, hasValue := strings.Cut(option, "=")
-		f := flagNamed(app.Node, name)
+		f := core.FlagNamed(app.Node, name)
 		if f == nil {
 			return false
 		}
-		if takesValue(f) && !hasValue {
+		if core.TakesValue(f) && !hasValue {
 			i++
 		}
 	}
@@ -75,8 +79,8 @@ func inFullGrammar(node *kong.Node) *kong.Node {
 		return node
 	}
 	full := parser.Model.Node
-	for _, word := range strings.Fields(pathOf(node))[1:] {
-		full = childNamed(full, word)
+	for _, word := range strings.Fields(core.PathOf(node))[1:] {
+		full = core.ChildNamed(full, word)
 	}
 	return full
 }

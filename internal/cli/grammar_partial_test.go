@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/cli/core"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
@@ -27,7 +28,7 @@ func TestParserHasAllCommandsUnlessOneIsSelected(t *testing.T) {
 		"topik list user":               all,
 		"--unknown topic list":          all,
 		"-- topic":                      all,
-		completeCommand + " topic":      all,
+		core.CompleteCommand + " topic": all,
 	} {
 		parser, err := newParserFor(&grammar{}, Process{Args: strings.Fields(line)})
 		if err != nil {
@@ -53,7 +54,7 @@ func TestParserHasAllSubcommandsUnlessOneIsSelected(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := len(childNamed(parser.Model.Node, "topic").Children); (n == 1) != selected {
+		if n := len(core.ChildNamed(parser.Model.Node, "topic").Children); (n == 1) != selected {
 			t.Errorf("%q: topic has %d subcommands", line, n)
 		}
 	}

@@ -11,6 +11,10 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/whippetmq/whippet/internal/cli/argv"
+	"github.com/whippetmq/whippet/internal/cli/completion"
+	"github.com/whippetmq/whippet/internal/cli/core"
+	"github.com/whippetmq/whippet/internal/cli/help"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
@@ -54,7 +58,7 @@ func TestHelpOfEveryCommand(t *testing.T) {
 			if code != 0 || stderr != "" || !strings.Contains(stdout, "Usage: whippet ") {
 				t.Errorf("%s %s: exit code %d, stderr %q, stdout %q", name, flag, code, stderr, stdout)
 			}
-			want := flag == "--help-all" || flag == "--help" && !featured(node)
+			want := flag == "--help-all" || flag == "--help" && !help.Featured(node)
 			if long := strings.Contains(stdout, "--tcp-reconnection-interval"); long != want {
 				t.Errorf("%s %s: connection options shown: %v", name, flag, long)
 			}
@@ -101,7 +105,7 @@ func TestReferenceNames(t *testing.T) {
 	} {
 		node := parser.Model.Node
 		for word := range strings.FieldsSeq(line) {
-			if node = childNamed(node, word); node == nil {
+			if node = core.ChildNamed(node, word); node == nil {
 				t.Errorf("%q is not a command", line)
 				break
 			}
@@ -117,10 +121,10 @@ func TestReferenceNames(t *testing.T) {
 	} {
 		node := parser.Model.Node
 		for word := range strings.FieldsSeq(line) {
-			node = childNamed(node, word)
+			node = core.ChildNamed(node, word)
 		}
 		for f := range strings.FieldsSeq(flags) {
-			if len(f) == 1 && flagShort(node, rune(f[0])) == nil || len(f) > 1 && flagNamed(node, f) == nil {
+			if len(f) == 1 && core.FlagShort(node, rune(f[0])) == nil || len(f) > 1 && core.FlagNamed(node, f) == nil {
 				t.Errorf("%s has no flag %s", line, f)
 			}
 		}
@@ -148,7 +152,7 @@ func TestExpandShorts(t *testing.T) {
 		{"me -", "me -"},
 		{"-V", "-V"},
 	} {
-		got := strings.Join(expandShorts(parser.Model, strings.Fields(c.in)), " ")
+		got := strings.Join(argv.ExpandShorts(parser.Model, strings.Fields(c.in)), " ")
 		if got != c.want {
 			t.Errorf("%q becomes %q, want %q", c.in, got, c.want)
 		}
@@ -227,7 +231,7 @@ func TestComplete(t *testing.T) {
 				words[i] = ""
 			}
 		}
-		complete(t.Context(), Process{Stdout: &b, Getenv: func(string) string { return "" }}, parser.Model, words)
+		completion.Complete(t.Context(), Process{Stdout: &b, Getenv: func(string) string { return "" }}, Run, parser.Model, words)
 		var got []string
 		for line := range strings.Lines(b.String()) {
 			name, _, _ := strings.Cut(line, "\t")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/cli/core"
+	"github.com/whippetmq/whippet/internal/cli/help"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
@@ -25,8 +27,8 @@ func TestOverviewFitsOneScreen(t *testing.T) {
 		if node.Depth() > 0 {
 			continue
 		}
-		if listed := strings.Contains(short, "  "+name+"  "); listed != featured(node) {
-			t.Errorf("%s is in the overview: %v, but has an example: %v", name, listed, featured(node))
+		if listed := strings.Contains(short, "  "+name+"  "); listed != help.Featured(node) {
+			t.Errorf("%s is in the overview: %v, but has an example: %v", name, listed, help.Featured(node))
 		}
 		if entry := "\n  " + name + " "; !strings.Contains(all, entry) || !strings.Contains(asIggy.String(), entry) {
 			t.Errorf("--help-all or the help of iggy lacks %s", name)
@@ -37,9 +39,9 @@ func TestOverviewFitsOneScreen(t *testing.T) {
 func TestEveryExampleParses(t *testing.T) {
 	testrace.SkipSequential(t)
 	t.Parallel()
-	lines := slices.Clone(examples)
-	for _, row := range overviewRows {
-		lines = append(lines, strings.TrimPrefix(row.example, "whippet "))
+	lines := slices.Clone(help.Examples)
+	for _, row := range help.OverviewRows {
+		lines = append(lines, strings.TrimPrefix(row.Example, "whippet "))
 	}
 	for _, line := range lines {
 		words, _, _ := strings.Cut(strings.ReplaceAll(line, "'", ""), " < ")
@@ -55,21 +57,21 @@ func TestFeaturedHelpHasExamplesAndKafkaTerms(t *testing.T) {
 	all := commands(t)
 	iggyTerms := regexp.MustCompile(`(?i)\s(messages?|primary|primaries|polls?|purge|pat)[\s.,;]|iggy://`)
 	for name, node := range all {
-		if featured(node) {
+		if help.Featured(node) {
 			help, _, _ := run(t, append(strings.Fields(name), "--help")...)
 			if !strings.Contains(help, "Examples:\n  whippet "+name) || iggyTerms.MatchString(help) {
 				t.Errorf("the help lacks an example, or has the term %q:\n%s", iggyTerms.FindString(help), help)
 			}
 		}
 	}
-	for other, name := range featuredInstead {
-		if all[other] == nil || all[name] == nil || featured(all[other]) || !featured(all[name]) {
+	for other, name := range help.FeaturedInstead {
+		if all[other] == nil || all[name] == nil || help.Featured(all[other]) || !help.Featured(all[name]) {
 			t.Errorf("%q must be featured in place of %q", name, other)
 		}
 	}
-	for name, flags := range minorFlags {
+	for name, flags := range help.MinorFlags {
 		for flag := range strings.FieldsSeq(flags) {
-			if flagNamed(all[name], flag) == nil {
+			if core.FlagNamed(all[name], flag) == nil {
 				t.Errorf("%s has no flag %s", name, flag)
 			}
 		}
@@ -102,7 +104,7 @@ func TestAlertsPrescribeFeaturedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, node := range commands(t) {
-		if !featured(node) && regexp.MustCompile(`whippet `+name+`\b`).Match(alerts) {
+		if !help.Featured(node) && regexp.MustCompile(`whippet `+name+`\b`).Match(alerts) {
 			t.Errorf("an alert prescribes %q, which --help does not list", name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/cli/core"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -96,7 +97,7 @@ func TestCommandsOfTheReference(t *testing.T) {
 	} {
 		var b bytes.Buffer
 		Run(t.Context(), Process{
-			Args:  append([]string{completeCommand, "--tcp-server-address", node.Addr()}, strings.Split(c.words, " ")...),
+			Args:  append([]string{core.CompleteCommand, "--tcp-server-address", node.Addr()}, strings.Split(c.words, " ")...),
 			Stdin: strings.NewReader(""), Stdout: &b, Stderr: &b,
 			Getenv: func(k string) string { return env[k] },
 		})

@@ -42,7 +42,7 @@ func (i importer) run(command, stdin string, code int, texts ...string) string {
 	var out bytes.Buffer
 	got := Run(i.Context(), Process{
 		Name: "whippet", Args: append(strings.Fields(command), "--connect", i.connect, "--timeout", "5m"), Stdin: strings.NewReader(stdin),
-		Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }, dialer: i.dialer,
+		Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }, Dialer: i.dialer,
 	})
 	for _, text := range append(texts, "") {
 		if got != code || !strings.Contains(out.String(), text) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/cli/core"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -88,6 +89,6 @@ func TestInputForms(t *testing.T) {
 	token := run(0, "", "--quiet pat create ci") // with its newline
 	delete(env, "WHIPPET_CONNECT")
 	run(0, "", "me --tcp-server-address "+node.Addr()+"\r --token "+token)
-	program = iggyName
+	program = core.IggyName
 	run(0, "", "--tcp-server-address "+node.Addr()+" --token "+token+" topic create s month3 1 none 1M")
 }

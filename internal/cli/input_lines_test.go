@@ -1,23 +1,6 @@
 package cli
 
-import (
-	"slices"
-	"testing"
-)
-
-func TestBackslashesInHeaders(t *testing.T) {
-	t.Parallel()
-	for spec, want := range map[string][]string{
-		`path:string:D:\logs\app`: {`path:string:D:\logs\app`},
-		`a=\\server\share,b=\d+\`: {`a=\\server\share`, `b=\d+\`},
-		`a=x\,y,b=D:\\logs\\,c=1`: {`a=x,y`, `b=D:\logs\`, `c=1`},
-		`a=C:\x\,y`:               {`a=C:\x,y`},
-	} {
-		if got := splitHeaders(spec); !slices.Equal(got, want) {
-			t.Errorf("%s: got %q, want %q", spec, got, want)
-		}
-	}
-}
+import "testing"
 
 func TestCSVRowsAndKeywords(t *testing.T) {
 	t.Parallel()
@@ -40,9 +23,4 @@ func TestCSVRowsAndKeywords(t *testing.T) {
 	r.stdin = "a,\"b\nc\"\nd,\"e\n"
 	r.run(1, "line 3 has a quote that is never closed", "topic produce t --csv")
 	r.root("read as one backslash", `message send kafka t -H a=\\host x`)
-	for _, line := range []string{`{"a":"x,"}`, `{"a":"\",","b":1}`, `a 5" disk`, `"a","b"`} {
-		if endsInQuotedCell([]byte(line)) {
-			t.Errorf("%s is taken for the start of a row", line)
-		}
-	}
 }

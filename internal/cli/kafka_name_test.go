@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 	"testing"
+
+	"github.com/whippetmq/whippet/internal/cli/argv"
 )
 
 func TestKafkaNamesInArguments(t *testing.T) {
@@ -34,9 +36,9 @@ func TestKafkaNamesInArguments(t *testing.T) {
 		"topic create shop orders 3 -p 123":            "topic create shop orders 3 --password 123",
 		"topic create shop orders 3 -p=123 --set -p=1": "topic create shop orders 3 --password=123 --set -p=1",
 	} {
-		args, _ := withKafkaName(parser.Model, expandShorts(parser.Model, expandPartitionsShort(parser.Model, strings.Fields(given))))
-		if got := strings.Join(args, " "); got != cmp.Or(want, given) {
-			t.Errorf("%s: got %s", given, got)
+		args, _, err := argv.Expand(parser.Model, Process{Args: strings.Fields(given)})
+		if got := strings.Join(args, " "); err != nil || got != cmp.Or(want, given) {
+			t.Errorf("%s: got %s, %v", given, got, err)
 		}
 	}
 }

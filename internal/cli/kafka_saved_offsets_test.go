@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/cli/groupcmd"
 	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
@@ -18,14 +19,14 @@ func TestSeekRestoresAllOfASavedGroup(t *testing.T) {
 	testrace.SkipSequential(t)
 	t.Parallel()
 	connect := whippettest.Start(t).ConnectionString()
-	describe := func() (g savedGroup) {
+	describe := func() (g groupcmd.SavedGroup) {
 		t.Helper()
 		if err := json.Unmarshal([]byte(mustRun(t, connect, "--json group describe g")), &g); err != nil {
 			t.Fatal(err)
 		}
 		return g
 	}
-	save := func(g savedGroup) string {
+	save := func(g groupcmd.SavedGroup) string {
 		t.Helper()
 		name := filepath.Join(t.TempDir(), "offsets.json")
 		text, _ := json.Marshal(g)

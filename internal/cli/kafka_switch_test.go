@@ -15,6 +15,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/connect"
+	"github.com/whippetmq/whippet/internal/cli/core"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
@@ -257,5 +258,5 @@ func runConnected(t *testing.T, conn *client.Client, args []string) error {
 	if err != nil {
 		return err
 	}
-	return kctx.Run(&invocation{Process: p, ctx: t.Context(), globals: &g.Globals, out: &output.Printer{W: io.Discard}, conn: conn})
+	return kctx.Run(&core.Invocation{Process: p, Ctx: t.Context(), Globals: &g.Globals, Out: &output.Printer{W: io.Discard}, Conn: conn})
 }

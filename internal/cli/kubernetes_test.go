@@ -38,8 +38,8 @@ func (j *chartJob) expect(line string, code int, text string) (output string) {
 	got := Run(j.t.Context(), Process{
 		Name: "whippet", Args: strings.Fields(line), Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out,
 		Getenv:   func(name string) string { return j.variables[name] },
-		listPods: func() ([]string, error) { return j.pods, j.dnsError },
-		dialer:   j.dialer,
+		ListPods: func() ([]string, error) { return j.pods, j.dnsError },
+		Dialer:   j.dialer,
 	})
 	if got != code || !strings.Contains(out.String(), text) {
 		j.t.Fatalf("%s: want exit code %d and %q, got %d:\n%s", line, code, text, got, &out)

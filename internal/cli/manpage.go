@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/whippetmq/whippet/internal/cli/help"
 )
 
 // ManPage writes the manual page whippet(1), with all commands and their flags.
@@ -20,25 +22,25 @@ func ManPage(w io.Writer, version string) error {
 	_, _ = fmt.Fprintf(b, ".TH WHIPPET 1 \"\" \"whippet %s\"\n.SH NAME\nwhippet \\- %s\n", roff(version), roff(parser.Model.Help))
 	_, _ = fmt.Fprint(b, ".SH SYNOPSIS\n.B whippet\ncommand [arguments] [options]\n.SH COMMANDS\n")
 	leaves := parser.Model.Leaves(true)
-	for _, leaf := range onlyFeatured(leaves) {
+	for _, leaf := range help.OnlyFeatured(leaves) {
 		manCommand(b, leaf)
 	}
 	_, _ = fmt.Fprint(b, ".SH OPTIONS\nThese options apply to every command.\n")
 	manFlags(b, parser.Model.Flags)
 	_, _ = fmt.Fprint(b, ".SH OTHER COMMANDS\nThese are the commands of Iggy's CLI, and tools for special cases.\n")
-	for _, leaf := range slices.DeleteFunc(leaves, featured) {
+	for _, leaf := range slices.DeleteFunc(leaves, help.Featured) {
 		manCommand(b, leaf)
 	}
 	return b.Flush()
 }
 
 func manCommand(w io.Writer, leaf *kong.Node) {
-	leaf.Positional = shownArguments(leaf)
+	leaf.Positional = help.ShownArguments(leaf)
 	_, _ = fmt.Fprintf(w, ".SS %s\n%s\n", roff(leaf.Summary()), roff(leaf.Help))
 	if leaf.Detail != "" {
 		_, _ = fmt.Fprintf(w, ".PP\n%s\n", roff(leaf.Detail))
 	}
-	if lines := examplesOf(leaf); len(lines) > 0 {
+	if lines := help.ExamplesOf(leaf); len(lines) > 0 {
 		_, _ = fmt.Fprintf(w, ".PP\n.nf\n%s\n.fi\n", strings.ReplaceAll(roff(strings.Join(lines, "\n")), "'", `\(aq`))
 	}
 	for _, arg := range leaf.Positional {
@@ -50,7 +52,7 @@ func manCommand(w io.Writer, leaf *kong.Node) {
 func manFlags(w io.Writer, flags []*kong.Flag) {
 	for _, f := range flags {
 		if !f.Hidden {
-			manEntry(w, f.String(), plainHelp(f.Value))
+			manEntry(w, f.String(), help.Plain(f.Value))
 		}
 	}
 }

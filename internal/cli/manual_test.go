@@ -8,6 +8,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/whippetmq/whippet/internal/cli/argv"
+	"github.com/whippetmq/whippet/internal/cli/core"
+	"github.com/whippetmq/whippet/internal/cli/help"
 	"github.com/whippetmq/whippet/internal/testkit/testdoc"
 )
 
@@ -18,15 +21,15 @@ func TestManualIsCurrent(t *testing.T) {
 	}
 	leaves := parser.Model.Leaves(true)
 	for _, f := range parser.Model.Flags {
-		for letter, name := range globalShorts {
+		for letter, name := range argv.GlobalShorts {
 			if f.Name == name {
 				f.Short = letter
 			}
 		}
 	}
-	text := "## Common commands\n\n" + markdownCommands(onlyFeatured(leaves)) +
+	text := "## Common commands\n\n" + markdownCommands(help.OnlyFeatured(leaves)) +
 		"\n## Global flags\n" + markdownOptions(nil, parser.Model.Flags) +
-		"\n## Other commands\n\n" + markdownCommands(slices.DeleteFunc(leaves, featured))
+		"\n## Other commands\n\n" + markdownCommands(slices.DeleteFunc(leaves, help.Featured))
 	testdoc.Check(t, "reference/commands.md", "the help texts in internal/cli", text)
 }
 
@@ -35,19 +38,19 @@ func markdownCommands(leaves []*kong.Node) string {
 	var index, sections, previous string
 	for _, leaf := range leaves {
 		separator := ", "
-		if first, _, _ := strings.Cut(commandOf(leaf), " "); first != previous {
+		if first, _, _ := strings.Cut(core.CommandOf(leaf), " "); first != previous {
 			separator, previous = "\n* ", first
 		}
-		index += fmt.Sprintf("%s[%s](#%s)", separator, commandOf(leaf), strings.ReplaceAll(pathOf(leaf), " ", "-"))
+		index += fmt.Sprintf("%s[%s](#%s)", separator, core.CommandOf(leaf), strings.ReplaceAll(core.PathOf(leaf), " ", "-"))
 
-		usage, help := pathOf(leaf), strings.TrimSpace(leaf.Help+"\n\n"+leaf.Detail)
-		for _, arg := range shownArguments(leaf) {
+		usage, text := core.PathOf(leaf), strings.TrimSpace(leaf.Help+"\n\n"+leaf.Detail)
+		for _, arg := range help.ShownArguments(leaf) {
 			usage += " " + arg.Summary()
 		}
-		if other := alternativeTo(leaf); other != "" {
-			help += " See also " + testdoc.Code(other) + "."
+		if other := help.AlternativeTo(leaf); other != "" {
+			text += " See also " + testdoc.Code(other) + "."
 		}
-		if lines := examplesOf(leaf); len(lines) > 0 {
+		if lines := help.ExamplesOf(leaf); len(lines) > 0 {
 			usage += "\n\nExamples:\n  " + strings.Join(lines, "\n  ")
 		}
 		var flags []*kong.Flag
@@ -55,22 +58,22 @@ func markdownCommands(leaves []*kong.Node) string {
 			flags = append(flags, n.Flags...)
 		}
 		sections += fmt.Sprintf("\n### %s\n\n%s\n\n```text\n%s\n```\n%s",
-			pathOf(leaf), testdoc.Escape(help), usage, markdownOptions(shownArguments(leaf), flags))
+			core.PathOf(leaf), testdoc.Escape(text), usage, markdownOptions(help.ShownArguments(leaf), flags))
 	}
 	return strings.TrimSpace(index) + "\n" + sections
 }
 
 func markdownOptions(args []*kong.Positional, flags []*kong.Flag) (rows string) {
 	add := func(name string, v *kong.Value) {
-		help := testdoc.Escape(plainHelp(v))
+		text := testdoc.Escape(help.Plain(v))
 		if v.Flag != nil && v.Required {
-			help += " Required."
+			text += " Required."
 		}
-		if v.Default != "" && !strings.Contains(name, v.Default) && !strings.Contains(help, "("+v.Default) &&
-			!strings.Contains(strings.ToLower(help), "default") {
-			help += " Default: " + testdoc.Code(v.Default) + "."
+		if v.Default != "" && !strings.Contains(name, v.Default) && !strings.Contains(text, "("+v.Default) &&
+			!strings.Contains(strings.ToLower(text), "default") {
+			text += " Default: " + testdoc.Code(v.Default) + "."
 		}
-		rows += testdoc.Row(testdoc.Code(name), help)
+		rows += testdoc.Row(testdoc.Code(name), text)
 	}
 	for _, arg := range args {
 		add(arg.Summary(), arg)

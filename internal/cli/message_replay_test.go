@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/messagecmd"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -114,7 +115,7 @@ func TestReplayStopsAtWhatItCannotSend(t *testing.T) {
 
 	// A dead letter without its payload is replayed from the original, as long as that exists.
 	mustRun(t, connect, "partition create s t 5")
-	headers, err := parseHeaders([]string{strings.TrimPrefix(from, "-H ") + ",dead-letter-omitted:uint64:5"})
+	headers, err := messagecmd.ParseHeaders([]string{strings.TrimPrefix(from, "-H ") + ",dead-letter-omitted:uint64:5"})
 	if err != nil {
 		t.Fatal(err)
 	}

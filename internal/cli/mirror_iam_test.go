@@ -22,6 +22,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"github.com/whippetmq/whippet/internal/cli/servercmd"
 	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
@@ -114,7 +115,7 @@ func TestMirrorLogsInWithIAM(t *testing.T) {
 	cfg := server.DefaultConfig()
 	cfg.Path, cfg.Mirror.ProfilesDir, cfg.TCP.Address, cfg.Root.Username, cfg.Root.Password = t.TempDir(), dir, "127.0.0.1:0", "iggy", "iggy"
 	cfg.HTTP.Enabled, cfg.QUIC.Enabled, cfg.WebSocket.Enabled, cfg.Kafka.Enabled = false, false, false, false
-	node, err := startServer(t.Context(), cfg, "test")
+	node, err := servercmd.StartServer(t.Context(), cfg, "test")
 	check(err)
 	defer func() { check(node.Close(context.Background())) }()
 	connect := " --connect whippet://iggy:iggy@" + node.Addr().String()

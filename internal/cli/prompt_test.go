@@ -1,6 +1,10 @@
 package cli
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/cli/core"
+)
 
 func TestEveryDeleteAsksForConfirmation(t *testing.T) {
 	t.Parallel()
@@ -9,8 +13,8 @@ func TestEveryDeleteAsksForConfirmation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, command := range parser.Model.Leaves(false) {
-		if (command.Name == "delete" || command.Name == "purge") && flagNamed(command, "yes") == nil {
-			t.Errorf("%s has no --yes", pathOf(command))
+		if (command.Name == "delete" || command.Name == "purge") && core.FlagNamed(command, "yes") == nil {
+			t.Errorf("%s has no --yes", core.PathOf(command))
 		}
 	}
 }

@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/core"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -40,7 +40,7 @@ func TestDeletionsCountScheduledRecords(t *testing.T) {
 				}
 				var left uint64
 				for _, err := range r.admin.Queue("kafka", "t", "q").Scheduled(r.ctx) {
-					r.check(ignoreNotFound(err))
+					r.check(core.IgnoreNotFound(err))
 					if err == nil {
 						left++
 					}
@@ -60,25 +60,6 @@ func TestDeletionDoesNotTakeAnOutageForAnEmptySchedule(t *testing.T) {
 		r.expect("queue scheduled t q", "", exitError, "did not answer")
 		r.expect("topic delete t", "", exitOK, "may drop scheduled records of queue q on kafka/t, and their number is unknown", "Deleted")
 	})
-}
-
-func TestDroppedScheduleOfASilentPartitionIsUnknown(t *testing.T) {
-	q := &wire.QueueStatus{
-		Name: "q", Stream: "s", Topic: "t", Configs: map[string]string{wire.QueueAllowDelays: "true"},
-		Partitions: []wire.QueuePartition{
-			{ID: 0, QueueCounts: wire.QueueCounts{Backlog: 5}, Activity: wire.QueueActivity{Known: true, Scheduled: 2}},
-			{ID: 1, Unavailable: true},
-			{ID: 2, QueueCounts: wire.QueueCounts{Backlog: 1}}, // without a report of its activity
-		},
-	}
-	const unknown = "[this may drop scheduled records of queue q on s/t, and their number is unknown: partition %d has not reported it]"
-	const known = "[this drops 2 scheduled records of queue q on s/t]"
-	for partition, want := range []string{known, fmt.Sprintf(unknown, 1), fmt.Sprintf(unknown, 2)} {
-		got := fmt.Sprint(droppedSchedule(q, onePartition(uint32(partition))))
-		if got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
 }
 
 func TestOrderByKeyWarnsOfALargeSchedule(t *testing.T) {

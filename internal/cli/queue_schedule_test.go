@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -26,7 +25,11 @@ func (r adviceRig) awaitScheduled(count uint64) {
 	r.await(fmt.Sprint(count, " scheduled records"), func() bool {
 		q, err := r.admin.QueueStatus(r.ctx, "kafka", "t", "q")
 		r.check(err)
-		return totalActivity(q).Scheduled == count
+		var scheduled uint64
+		for _, p := range q.Partitions {
+			scheduled += p.Activity.Scheduled
+		}
+		return scheduled == count
 	})
 }
 
@@ -75,26 +78,6 @@ func TestQueueCancelUsage(t *testing.T) {
 	expectOutput(t, "queue cancel s t q --key=", exitUsage, "--key is empty")
 }
 
-func TestQuotedPreview(t *testing.T) {
-	long := strings.Repeat("é", previewRunes)
-	for _, c := range []struct {
-		start string
-		size  int
-		want  string
-	}{
-		{"", 0, `""`},
-		{"a\n\x1b[2J\xff\u202e", 10, `"a\n\x1b[2J\xff\u202e"`},
-		{long, 96, `"` + long + `"`},
-		{long + "x", 97, `"` + long + `"...`},
-		{"a", 2, `"a"...`},
-	} {
-		got := quotedPreview([]byte(c.start), c.size)
-		if got != c.want {
-			t.Errorf("%q: got %s, want %s", c.start, got, c.want)
-		}
-	}
-}
-
 func TestQueueGetShowsJobsBehindADelay(t *testing.T) {
 	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
 		r.scheduleJobs("--order-by-key")
@@ -107,17 +90,6 @@ func TestQueueGetShowsJobsBehindADelay(t *testing.T) {
 		r.finishJobs("t", "q", 2)
 		r.expect("queue get t q", "", exitOK, "| Due, but behind a delay      | 0 ")
 	})
-}
-
-func TestScheduleOfAnUnavailablePartitionIsUnknown(t *testing.T) {
-	q := &wire.QueueStatus{
-		Configs:    map[string]string{wire.QueueAllowDelays: "true"},
-		Partitions: []wire.QueuePartition{{Activity: wire.QueueActivity{Known: true, Scheduled: 1}}, {Unavailable: true}},
-	}
-	got := fmt.Sprint(scheduleDetails(timesFor("whippet", false), q))
-	if got != "[[Scheduled unknown] [Next due unknown]]" {
-		t.Error(got)
-	}
 }
 
 // No worker runs here, so the counts must not depend on one.

@@ -3,12 +3,9 @@ package cli
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/whippettest"
-	"github.com/whippetmq/whippet/wire"
 )
 
 func TestQueueCommands(t *testing.T) {
@@ -89,21 +86,5 @@ func TestQueueUsage(t *testing.T) {
 		"create s t q --backoff 1s --set whippet.backoff.ms=2": "set twice",
 	} {
 		expectOutput(t, "queue "+line, 2, want)
-	}
-}
-
-func TestAnUnavailablePartitionIsNotAnEmptyQueue(t *testing.T) {
-	status := wire.QueueStatus{Partitions: []wire.QueuePartition{{}, {ID: 1, Unavailable: true}}}
-	for _, b := range []*queueBacklog{sumBacklog([]wire.QueueStatus{status}, nil), sumBacklog(nil, os.ErrDeadlineExceeded)} {
-		if b == nil || !b.Incomplete {
-			t.Errorf("top shows the backlog %+v", b)
-		}
-	}
-	doc := apijson.QueueOf(&status)
-	if doc.Counts != nil || doc.Partitions[0].Counts == nil || doc.Partitions[1].Start != nil {
-		t.Errorf("%+v", doc)
-	}
-	if rows := queueDetails(timeFormats{}, &doc.Reply().(*wire.Queues).Queues[0]); !slices.Equal(rows[3], []string{"Backlog", "unknown"}) {
-		t.Errorf("%q", rows)
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"slices"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/whippetmq/whippet/internal/cli/argv"
+	"github.com/whippetmq/whippet/internal/cli/core"
 )
 
 // Syntax lists what each command accepts, hidden commands and flags included, by the command's path. test/compat compares it with that
@@ -24,7 +27,7 @@ func Syntax() (map[string][]string, error) {
 		for _, alias := range node.Aliases {
 			entries = append(entries, "alias="+alias)
 		}
-		syntax[pathOf(node)] = slices.Concat(entries, argumentSyntax(node), flagSyntax(node))
+		syntax[core.PathOf(node)] = slices.Concat(entries, argumentSyntax(node), flagSyntax(node))
 		for _, child := range node.Children {
 			visit(child)
 		}
@@ -41,16 +44,16 @@ func Parse(args []string) (command string, flags []string, _ error) {
 	if err != nil {
 		return "", nil, err
 	}
-	if args, _, err = expandArguments(parser.Model, p); err != nil {
+	if args, _, err = argv.Expand(parser.Model, p); err != nil {
 		return "", nil, err
 	}
 	kctx, err := parser.Parse(args)
-	if stopped, ok := errors.AsType[*kong.ParseError](err); ok && errors.Is(err, errShown) {
+	if stopped, ok := errors.AsType[*kong.ParseError](err); ok && errors.Is(err, core.ErrShown) {
 		kctx = stopped.Context
 	} else if err != nil {
 		return "", nil, err
 	}
-	return pathOf(kctx.Selected()), slices.Sorted(maps.Keys(givenIn(kctx))), nil
+	return core.PathOf(kctx.Selected()), slices.Sorted(maps.Keys(core.GivenIn(kctx))), nil
 }
 
 // argumentSyntax lists the numbers of positional arguments that a command accepts, and the values of those that are enumerations.
@@ -73,7 +76,7 @@ func flagSyntax(node *kong.Node) (entries []string) {
 	}
 	for _, f := range node.Flags {
 		for _, name := range append([]string{f.Name}, f.Aliases...) {
-			if takesValue(f) {
+			if core.TakesValue(f) {
 				name += "="
 			}
 			entries = append(entries, "--"+name)
@@ -87,8 +90,8 @@ func flagSyntax(node *kong.Node) (entries []string) {
 		entries = append(entries, enumSyntax("--"+f.Name, f.Value)...)
 	}
 	// A new short flag of a command would shadow the global one.
-	for letter, name := range globalShorts {
-		if flagShort(node, letter) == nil {
+	for letter, name := range argv.GlobalShorts {
+		if core.FlagShort(node, letter) == nil {
 			entries = append(entries, fmt.Sprintf("-%c=%s", letter, name))
 		}
 	}

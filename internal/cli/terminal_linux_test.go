@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/whippetmq/whippet/internal/cli/servercmd"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/whippettest"
@@ -184,7 +185,7 @@ func upOnTerminal(t *testing.T, dir, file string, use func(connect string)) {
 	}()
 	_, err := user.WriteString("n\n") // ends the command if it asks
 	check(err)
-	var started struct{ Nodes []nodeInfo }
+	var started struct{ Nodes []servercmd.NodeInfo }
 	testwait.For(t, "the ready file", func() bool {
 		if len(printed) > 0 {
 			t.Fatal("the command has ended")

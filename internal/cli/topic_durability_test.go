@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/topiccmd"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -21,7 +22,7 @@ func (r adviceRig) expectDurability(want wire.Durability, topics ...string) {
 		r.expect("topic describe --json "+name, "", exitOK, fmt.Sprintf(`"name":"write.caching","value":%q`, caching))
 		d, err := r.admin.Topic(r.ctx, "kafka", name)
 		r.check(err)
-		if rows := durabilityRows(&d.Topic); rows[0][1] != want.String() {
+		if rows := topiccmd.DurabilityRows(&d.Topic); rows[0][1] != want.String() {
 			r.t.Fatalf("%s has %v, want %v", name, rows, want)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/internal/cli/topiccmd"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -223,7 +224,7 @@ func TestConsumeEndsWhenItsRangeIsDeleted(t *testing.T) {
 		{"trimmed", "topic trim-prefix trimmed -o end", "to 3999 of partition 0 were deleted", exitOK},
 		{"purged", "topic purge purged", "purged or recreated", exitError},
 	} {
-		n.must(strings.Repeat("v\n", 4*consumeBatch), "topic produce "+c.topic)
+		n.must(strings.Repeat("v\n", 4*topiccmd.ConsumeBatch), "topic produce "+c.topic)
 		out := &onFirstWrite{once: func() { n.must("", c.deletion) }} // the first poll fills the output buffer
 		if code, stderr := n.run(out, "", "topic consume -o :end "+c.topic); code != c.code || !strings.Contains(stderr, c.want) {
 			t.Errorf("%s: exit code %d: %s", c.topic, code, stderr)

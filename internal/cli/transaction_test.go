@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/internal/cli/core"
+	"github.com/whippetmq/whippet/internal/cli/lookup"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/whippettest"
@@ -59,7 +61,7 @@ func TestTransactionCommands(t *testing.T) {
 	prints(exitOK, "--json topic consume a.t --offset :end", "an open transaction hides the next 6 offsets")
 	c := connectClient(t, connect)
 	stable := func(end uint64) bool {
-		return isStable(t.Context(), c, topicArgs{streamArg{named("a")}, named("t")}, 0, end)
+		return lookup.IsStable(t.Context(), c, core.TopicArgs{StreamArg: core.StreamArg{Stream: core.Named("a")}, Topic: core.Named("t")}, 0, end)
 	}
 	if stable(6) {
 		t.Error("the offsets of open transactions count as stable")

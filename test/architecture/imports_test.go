@@ -45,6 +45,25 @@ var layers = [][]string{
 	{"wire", "objstore"},
 }
 
+// cliLayers orders the packages below cli in the same way. Only cli itself is above them, and others import nothing else.
+var cliLayers = [][]string{
+	{"cli/hints", "cli/completion"},
+	{"cli/help"},
+	{"cli/argv"},
+	{"cli/benchcmd", "cli/kubernetescmd"},
+	{"cli/servercmd"},
+	{"cli/applycmd"},
+	{"cli/topiccmd", "cli/queuecmd", "cli/partitioncmd"},
+	{"cli/accesscmd", "cli/backupcmd", "cli/clustercmd", "cli/debugcmd", "cli/groupcmd", "cli/importcmd", "cli/logincmd",
+		"cli/messagecmd", "cli/mirrorcmd", "cli/schemacmd", "cli/streamcmd", "cli/tiercmd", "cli/transactioncmd"},
+	{"cli/review", "cli/recordio"},
+	{"cli/lookup", "cli/serde"},
+	{"cli/core"},
+	{"cli/render", "cli/output", "cli/connect"},
+	{"cli/contexts", "cli/providerlogin"},
+	{"cli/secrets"},
+}
+
 // rule restricts the packages of some directories further. They may always import from their own directory.
 type rule struct {
 	from   []string
@@ -62,7 +81,7 @@ var rules = []rule{
 	{from: []string{"examples"}, only: []string{"client", "wire", "server", "whippettest", "objstore"},
 		reason: "examples use what their readers can"},
 	{from: []string{"cmd", "deploy", "testkit", "whippettest", "test"},
-		never:  []string{"cli/output", "cli/connect", "cli/contexts", "cli/providerlogin", "cli/secrets"},
+		never:  slices.Concat(cliLayers...),
 		reason: "what others need too belongs outside the CLI"},
 	{from: gateways, never: gateways, reason: "what protocols share belongs below them"},
 	{from: stateMachines, never: stateMachines, reason: "each state machine depends only on its own log"},
@@ -127,12 +146,18 @@ func (r rule) forbids(pkg, imported string) bool {
 
 func (g graph) violations() (found []string) {
 	all := slices.Clone(rules)
-	for i, layer := range layers {
-		all = append(all, rule{from: layer, never: slices.Concat(layers[:i+1]...), reason: "imports point down"})
+	for _, order := range [][][]string{layers, cliLayers} {
+		for i, layer := range order {
+			all = append(all, rule{from: layer, never: slices.Concat(order[:i+1]...), reason: "imports point down"})
+		}
 	}
 	packages := slices.Sorted(maps.Keys(g))
 	for _, pkg := range packages {
-		if directoryOf(pkg, slices.Concat(layers...)...) == "" {
+		order := layers
+		if strings.HasPrefix(pkg, "cli/") {
+			order = cliLayers
+		}
+		if directoryOf(pkg, slices.Concat(order...)...) == "" {
 			found = append(found, pkg+" is in no layer: move it into an area, or add it to the layers of this test")
 		}
 	}
@@ -167,6 +192,9 @@ func TestPlantedImportsAreFound(t *testing.T) {
 		"node/store imports node/route: imports point down":       func(g graph) { g["node/store"] = []string{"node/route"} },
 		"node/keeper imports node/mirror/source":                  func(g graph) { g["node/keeper"] = []string{"node/mirror/source"} },
 		"cli imports testkit/simnet":                              func(g graph) { g["cli"] = []string{"testkit/simnet"} },
+		"cli/tiercmd imports cli/backupcmd":                       func(g graph) { g["cli/tiercmd"] = []string{"cli/backupcmd"} },
+		"cli/core imports cli/review":                             func(g graph) { g["cli/core"] = []string{"cli/review"} },
+		"cli/newcmd is in no layer":                               func(g graph) { g["cli/newcmd"] = nil },
 		"node/broker imports replica/lag":                         func(g graph) { g["node/broker"] = []string{"replica/lag"} },
 		"client imports base/vfs":                                 func(g graph) { g["client"] = []string{"base/vfs"} },
 		"node/new is in no layer":                                 func(g graph) { g["node/new"] = nil },

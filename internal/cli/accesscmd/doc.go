@@ -1,0 +1,2 @@
+// Package accesscmd implements the commands user, pat, acl and quota.
+package accesscmd

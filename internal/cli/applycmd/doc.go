@@ -1,0 +1,2 @@
+// Package applycmd implements "whippet apply".
+package applycmd

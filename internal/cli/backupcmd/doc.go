@@ -1,0 +1,2 @@
+// Package backupcmd implements "whippet backup".
+package backupcmd

@@ -1,0 +1,2 @@
+// Package benchcmd implements "whippet bench".
+package benchcmd

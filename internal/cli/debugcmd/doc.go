@@ -1,0 +1,2 @@
+// Package debugcmd implements "whippet debug".
+package debugcmd

@@ -1,0 +1,2 @@
+// Package hints adds the cause and the next step to the error of a command.
+package hints

@@ -1,0 +1,2 @@
+// Package importcmd implements "whippet import".
+package importcmd

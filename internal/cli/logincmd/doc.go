@@ -1,0 +1,2 @@
+// Package logincmd implements the commands context, login, logout and session.
+package logincmd

@@ -1,0 +1,2 @@
+// Package messagecmd implements "whippet message".
+package messagecmd

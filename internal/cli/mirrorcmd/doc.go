@@ -1,0 +1,2 @@
+// Package mirrorcmd implements "whippet mirror".
+package mirrorcmd

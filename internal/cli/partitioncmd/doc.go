@@ -1,0 +1,2 @@
+// Package partitioncmd implements the commands partition and segment.
+package partitioncmd

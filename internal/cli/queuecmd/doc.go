@@ -1,0 +1,2 @@
+// Package queuecmd implements "whippet queue".
+package queuecmd

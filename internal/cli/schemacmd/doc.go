@@ -1,0 +1,2 @@
+// Package schemacmd implements "whippet schema".
+package schemacmd

@@ -1,0 +1,2 @@
+// Package serde finds the schema registry of a command, and encodes and decodes records with its schemas.
+package serde

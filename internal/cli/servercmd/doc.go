@@ -1,0 +1,2 @@
+// Package servercmd implements the commands that run nodes: server and up.
+package servercmd

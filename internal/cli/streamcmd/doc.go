@@ -1,0 +1,2 @@
+// Package streamcmd implements "whippet stream".
+package streamcmd

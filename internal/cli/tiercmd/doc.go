@@ -1,0 +1,2 @@
+// Package tiercmd implements "whippet tier".
+package tiercmd

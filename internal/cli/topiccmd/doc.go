@@ -1,0 +1,2 @@
+// Package topiccmd implements "whippet topic".
+package topiccmd

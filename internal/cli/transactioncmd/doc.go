@@ -1,0 +1,2 @@
+// Package transactioncmd implements "whippet transaction".
+package transactioncmd
