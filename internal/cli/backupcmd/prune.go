@@ -1,7 +1,6 @@
 package backupcmd
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -28,7 +27,6 @@ type backupPruneCmd struct {
 	KeepMonthly        *string  `name:"keep-monthly" placeholder:"N" help:"Keep the newest backup of each of the last N months that have one."`
 	KeepYearly         *string  `name:"keep-yearly" placeholder:"N" help:"Keep the newest backup of each of the last N years that have one."`
 	DryRun             bool     `name:"dry-run" aliases:"dry" help:"List the backups that would be deleted."`
-	Force              bool     `name:"force" help:"Prune although a release before 0.6.0 may be creating a backup, which could then lack files."`
 	review.ConfirmFlag `embed:""`
 }
 
@@ -105,7 +103,7 @@ func (c *backupPruneCmd) Run(inv *core.Invocation) error {
 	}
 	report := inv.NewProgressLine()
 	plan, err := backup.PlanPrune(inv.Ctx, v, backup.PruneOptions{
-		Policy: policy, Force: c.Force, Progress: func(activity string, done, total int) { report("%s: %d of %d", activity, done, total) },
+		Policy: policy, Progress: func(activity string, done, total int) { report("%s: %d of %d", activity, done, total) },
 	})
 	if err != nil {
 		return core.NothingChanged(core.Failed(err, "prune %s", v.Store))
@@ -125,10 +123,6 @@ func (c *backupPruneCmd) Run(inv *core.Invocation) error {
 		}
 	}
 	result, err := plan.Run(inv.Ctx)
-	if errors.Is(err, backup.ErrOlderBackup) {
-		const advice = "Upgrade whippet wherever it creates backups. If none is running, add --force."
-		return core.WithAdvice(core.Failed(err, "prune %s", v.Store).Error(), advice)
-	}
 	if err != nil {
 		return core.Failed(err, "prune %s", v.Store)
 	}

@@ -46,11 +46,6 @@ func (p *Prune) Run(ctx context.Context) (result PruneResult, err error) {
 	defer lock.Close()
 	ctx, cancel := context.WithTimeout(ctx, pruneTimeout)
 	defer cancel()
-	if lock == noLock && !p.options.Force {
-		if err := p.respectOlderReleases(ctx); err != nil {
-			return result, err
-		}
-	}
 	marker := manifestName(newID(time.Now()), markerExtension)
 	// This checks the permission. Otherwise each refused prune would leave a marker.
 	if err := p.deleteUnlocked(ctx, []string{marker}); err != nil {
@@ -197,9 +192,6 @@ func (p *Prune) deleteTombstones(ctx context.Context, u *usage, ids []string, re
 
 // deleteOrphans checks the planned orphans again, since a backup may have run in between.
 func (p *Prune) deleteOrphans(ctx context.Context, u *usage, result *PruneResult) error {
-	if len(p.olderBases) > 0 {
-		return nil // such a release would not notice that an object is deleted which it has just written again
-	}
 	names, err := p.abandoned(ctx, u, p.orphans)
 	if err != nil {
 		return err

@@ -18,8 +18,6 @@ import (
 type PruneOptions struct {
 	Policy
 
-	// Force skips the check for backups that releases before 0.6.0 may be creating.
-	Force bool
 	// Progress may be nil.
 	Progress func(activity string, done, total int)
 }
@@ -51,8 +49,6 @@ type Prune struct {
 	clusters      []string
 	prunedObjects int
 	orphans       map[string]int64 // with their sizes
-	// olderBases are the backups on which a release before 0.6.0 may be building. Run sets them.
-	olderBases []*Manifest
 }
 
 // Deletes reports whether the plan has backups or orphans to delete.

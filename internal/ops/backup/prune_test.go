@@ -8,9 +8,7 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -18,7 +16,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -323,19 +320,9 @@ func TestPruneInABucket(t *testing.T) {
 	if plan.Kept != 2 || len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], "object lock") {
 		t.Errorf("kept %d, notes: %v", plan.Kept, plan.Notes)
 	}
-
-	// An older release has written its catalog, and is copying.
-	must(t, v.Store.Put(t.Context(), path.Join(objects, first.Cluster, catalogs, sumOf(nil)), nil))
-	modified := func(age time.Duration) http.Header {
-		return http.Header{"Last-Modified": {time.Now().Add(-age).UTC().Format(http.TimeFormat)}, "X-Amz-Version-Id": {"1"}}
-	}
-	set(modified(time.Hour), false)
-	if _, err := prune(t, v, keeping(1)); !errors.Is(err, ErrOlderBackup) {
-		t.Fatalf("beside an older release: %v", err)
-	}
 	wantListed(t, v, first, second)
 
-	set(modified(staleAfter+time.Hour), false)
+	set(http.Header{"X-Amz-Version-Id": {"1"}}, false)
 	plan, err = prune(t, v, keeping(1))
 	must(t, err)
 	if len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], "lifecycle rule") {
@@ -392,33 +379,18 @@ func TestBackupBesideAPrune(t *testing.T) {
 	}
 }
 
-// An older release rewrites the catalog of its previous backup when it starts another one.
-func TestPruneBesideAnOlderRelease(t *testing.T) {
+// Releases before 0.6.0 have named a catalog after its checksum alone.
+func TestPruneDeletesACatalogWithoutABackupID(t *testing.T) {
 	t.Parallel()
 	c := connect(t, whippettest.Start(t))
-	dir := t.TempDir()
-	v := &Vault{Store: lockless{Directory(vfs.OS(), dir)}}
+	v := inLocklessStore(t)
 	m := create(t, c, v)
 	older := path.Join(path.Dir(m.Catalog.Name), m.Catalog.Sum)
 	must(t, v.Store.Rename(t.Context(), m.Catalog.Name, older))
 	m.Catalog.Name = older
 	must(t, v.putManifest(t.Context(), manifestName(m.ID, extension), m))
-	writtenAt := func(at time.Time) { must(t, os.Chtimes(filepath.Join(dir, older), at, at)) }
 	newer := create(t, c, v)
-	writtenAt(time.Now().Add(time.Second))
-	options := keeping(1)
-	if _, err := prune(t, v, options); !errors.Is(err, ErrOlderBackup) {
-		t.Fatal(err)
-	}
-	wantListed(t, v, m, newer)
-
-	writtenAt(m.Began) // a bucket's times have whole seconds
-	_, err := prune(t, v, options)
-	must(t, err)
-	must(t, Verify(t.Context(), v, m))
-
-	options.Force = true
-	_, err = prune(t, v, options)
+	_, err := prune(t, v, keeping(1))
 	must(t, err)
 	wantListed(t, v, newer)
 	if left := storedBytes(t, v); left != newer.Bytes {

@@ -66,13 +66,6 @@ func (p *Prune) readUsage(ctx context.Context, activity string, pruned []string)
 		}
 		u.add(m, inPruned)
 	}
-	for _, base := range p.olderBases {
-		m, err := p.read(ctx, base.ID)
-		if err != nil {
-			return nil, err
-		}
-		u.add(m, inDraft)
-	}
 	return u, p.addOthers(ctx, u, slices.Concat(pruned, p.Unreadable))
 }
 
