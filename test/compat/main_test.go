@@ -83,7 +83,7 @@ func hasDelaysAndPrunes(dir string) bool {
 
 // hasStoppedLayouts reports whether a release was also recorded after a graceful shutdown of all nodes.
 func hasStoppedLayouts(dir string) bool {
-	return !slices.Contains([]string{secondRelease, thirdRelease, fourthRelease, fifthRelease, previousRelease}, filepath.Base(dir))
+	return !slices.Contains([]string{secondRelease, thirdRelease, fifthRelease, previousRelease}, filepath.Base(dir))
 }
 
 func must(t *testing.T, err error) {
