@@ -35,7 +35,8 @@ const interfaceFile = "testdata/interface.txt"
 
 // deliberateBreaks has the entries of interfaceFile that this release removes, each with a text of its step in UPGRADING.md.
 var deliberateBreaks = map[string]string{
-	"chart founders": "The chart value `founders`",
+	"chart founders":                        "The chart value `founders`",
+	"command whippet backup prune: --force": "`backup prune --force`",
 }
 
 // A surface maps names to their properties: a command to its flags, a metric to its labels.
