@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -79,7 +78,7 @@ func (s *Server) completeStart(ctx context.Context) (start metadata.NodeStart) {
 		st := s.metadata.Status()
 		switch {
 		case !made && st.Leader == s.self && st.Ready:
-			if err = cmp.Or(s.seedNewCluster(ctx), s.undecided()); err == nil {
+			if err = s.seedNewCluster(ctx); err == nil {
 				err = s.makeRoot(ctx, s.commitAsNode)
 			}
 		case made && !recorded:
@@ -116,15 +115,16 @@ func (s *Server) recordRenewals(ctx context.Context, recorded metadata.NodeStart
 }
 
 // seedNewCluster records the version and the node table before the root user exists, so that the first topics are already placed by
-// their replication factor. Both need all founders. If one is late, the cluster starts without them, like one that is being upgraded.
+// their replication factor. Both need all founders. If one is late, the cluster starts at the oldest version, and without the table.
 func (s *Server) seedNewCluster(ctx context.Context) error {
 	for deadline := time.Now().Add(founderWait); s.mesh.Version() == 0 && time.Now().Before(deadline); {
 		if !clock.Sleep(ctx, dutyPause) {
 			return ctx.Err()
 		}
 	}
-	s.raiseVersion(ctx, s.mesh.Version())
-	if cat := s.machine.Catalog(); !cat.Supports(metadata.Elastic) || cat.NodeTable().Seeded() {
+	common := s.mesh.Version()
+	s.raiseVersion(ctx, common)
+	if common == 0 || s.machine.Catalog().NodeTable().Seeded() {
 		return nil
 	}
 	if err := s.membership.Seed(ctx); err != nil {
@@ -150,26 +150,23 @@ func (s *Server) awaitFounderZones(ctx context.Context) error {
 
 // watchVersion makes the metadata leader raise the cluster version once all nodes support a newer one.
 func (s *Server) watchVersion(ctx context.Context) {
-	said := false
 	for s.machine.Catalog().Version() < metadata.Newest {
-		common := s.mesh.Version()
 		if st := s.metadata.Status(); st.Leader == s.self && st.Ready {
-			s.raiseVersion(ctx, common)
+			s.raiseVersion(ctx, s.mesh.Version())
 		}
-		if s.cfg.Crypt.Enabled && !said && common != 0 && !metadata.EncryptedBatches.SupportedBy(common) {
-			said = true
-			s.log.Warn("messages are stored unencrypted until all nodes run a release that supports encryption")
+		pause := versionPause
+		if s.machine.Catalog().Version() < metadata.Oldest {
+			pause = dutyPause // the node serves nothing meanwhile
 		}
-		if !clock.Sleep(ctx, versionPause) {
+		if !clock.Sleep(ctx, pause) {
 			return
 		}
 	}
-	if s.cfg.Crypt.Enabled {
-		s.log.Info("messages are encrypted", "key", s.keys.IDs()[0].String())
-	}
 }
 
+// raiseVersion records the version that all nodes support. It is at least metadata.Oldest, since no node gets a link without that.
 func (s *Server) raiseVersion(ctx context.Context, common uint16) {
+	common = max(common, metadata.Oldest)
 	if common <= s.machine.Catalog().Version() {
 		return
 	}

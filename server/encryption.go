@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 )
@@ -27,6 +25,10 @@ func (s *Server) makeKeys() error {
 	}
 	s.secrets = keys
 	s.keys, err = record.NewKeys(keys...)
+	if err == nil && s.cfg.Crypt.Enabled {
+		s.keys.Begin()
+		s.log.Info("messages are encrypted", "key", s.keys.IDs()[0].String())
+	}
 	return err
 }
 
@@ -99,32 +101,4 @@ func (s *Server) missingKeyRecorder(name string) func(record.KeyID) {
 			s.log.Error("failed to record a missing encryption key", "key", id.String(), "error", err)
 		}
 	}
-}
-
-// encrypt has messages encrypted from the entry on by which all nodes can read them.
-func (s *Server) encrypt() {
-	if !s.cfg.Crypt.Enabled {
-		return
-	}
-	begin := func(c *metadata.Catalog) {
-		if c.Supports(metadata.EncryptedBatches) {
-			s.keys.Begin()
-		}
-	}
-	s.machine.Subscribe(begin)
-	begin(s.machine.Catalog())
-}
-
-var errUndecided = errors.New("encryption.enabled: waiting until all nodes report that they support encryption")
-
-// undecided reports why a new cluster must not begin to work yet: its first messages would be stored as they are, because a node was
-// started a moment later than the others.
-func (s *Server) undecided() error {
-	if !s.cfg.Crypt.Enabled || s.machine.Catalog().Supports(metadata.EncryptedBatches) {
-		return nil
-	}
-	if common := s.mesh.Version(); common != 0 && !metadata.EncryptedBatches.SupportedBy(common) {
-		return nil // not before the old nodes are upgraded
-	}
-	return errUndecided
 }

@@ -139,7 +139,7 @@ func (s *Server) establish(ctx context.Context, local cluster.Local, tc transpor
 			"node of a new cluster: start it without --join and without other nodes in cluster.nodes, then add empty nodes with --join", c.Path)
 	case used && !standalone && !config.Listed(c):
 		return nil, fmt.Errorf("cluster.nodes: the data in %s belongs to a founder of a cluster, which needs its cluster.nodes and "+
-			"--replica-id until all nodes are upgraded: restore them, or choose another data directory (path)", c.Path)
+			"--replica-id until all founders have connected: restore them, or choose another data directory (path)", c.Path)
 	case used && !standalone, !used && !soleFounder && len(c.Cluster.Join) == 0:
 		return founding, nil
 	default:

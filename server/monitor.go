@@ -5,7 +5,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
@@ -18,11 +17,10 @@ func (s *Server) startMonitor() {
 	s.monitor.Run(func(ctx context.Context) {
 		cluster.RunMonitor(ctx, cluster.MonitorConfig{
 			Mesh: s.mesh, Host: s.host, Disk: s.disk, Tick: s.cfg.Cluster.HeartbeatTimeout / electionTicks, Logger: s.log,
-			Probe:   func() error { return nodedir.Probe(s.fs, s.cfg.Path) },
-			Enabled: func() bool { return s.machine.Catalog().Supports(metadata.NodeConditions) },
-			Leader:  func() uint64 { return s.metadata.Status().Leader },
-			Hung:    s.closeStuckConnections,
-			Ticked:  s.router.ReviewStanding,
+			Probe:  func() error { return nodedir.Probe(s.fs, s.cfg.Path) },
+			Leader: func() uint64 { return s.metadata.Status().Leader },
+			Hung:   s.closeStuckConnections,
+			Ticked: s.router.ReviewStanding,
 
 			AddressCache: s.cfg.Cluster.AddressCacheTime, Started: s.began,
 		})

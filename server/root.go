@@ -29,9 +29,7 @@ func (s *Server) hashRootPassword(ctx context.Context, password string) (string,
 	if err != nil {
 		return "", err
 	}
-	cat := s.machine.Catalog()
-	newStandalone := !s.cfg.Cluster.Enabled && !cat.Bootstrapped() // it records its version after the root user
-	if s.usesScram() && (newStandalone || cat.Supports(metadata.KafkaAdmin)) {
+	if s.usesScram() {
 		return credential.AddScram(hash, password)
 	}
 	return hash, nil

@@ -96,7 +96,7 @@ func (s *Server) setRootPassword(ctx context.Context, password string) error {
 			return err
 		}
 		err = s.commitRotation(ctx, cat, password)
-		if err != nil || !cat.Supports(metadata.RecordedRotations) {
+		if err != nil {
 			return err
 		}
 	}
@@ -119,12 +119,8 @@ func (s *Server) commitRotation(ctx context.Context, cat *metadata.Catalog, pass
 	if err == nil && !rotation.Current {
 		rotation.PasswordHash, err = s.hashRootPassword(ctx, password)
 	}
-	switch {
-	case err != nil:
-	case cat.Supports(metadata.RecordedRotations):
+	if err == nil {
 		err = s.commitAsNode(ctx, metadata.OpRotateRoot, rotation.Append(nil))
-	case !rotation.Current:
-		err = committer(s.commitAsNode).setRootHash(ctx, rotation.PasswordHash)
 	}
 	if err != nil || rotation.Current {
 		return err

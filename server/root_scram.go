@@ -22,7 +22,7 @@ func (s *Server) addRootScram(ctx context.Context) {
 		return
 	}
 	for ok := ctx.Err() == nil; ok; ok = clock.Sleep(ctx, rootScramPause) {
-		if s.machine.Catalog().Supports(metadata.SinglePassword) && s.tryAddRootScram(ctx) == nil {
+		if s.tryAddRootScram(ctx) == nil {
 			return
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/node/upkeep"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // startServices creates and starts the broker and the features around it. Nothing runs until all have registered their commands and calls.
@@ -96,9 +95,4 @@ func (s *Server) newScrubber() *scrub.Scrubber {
 		Host: s.host, Started: s.store.StartsEnded, FS: s.fs, Dir: s.cfg.Path, Clock: s.clock, Logger: s.log,
 		Scheduled: c.Enabled, Interval: c.Interval, Rate: int64(c.Rate),
 	})
-}
-
-// verifiesCopies reports whether the replicas that stay are scrubbed before one is removed.
-func (s *Server) verifiesCopies() bool {
-	return s.cfg.Scrub.BeforeRemoval && s.machine.Catalog().Supports(metadata.Scrub)
 }

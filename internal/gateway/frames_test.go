@@ -71,6 +71,8 @@ func newFrames(t testing.TB, afterBootstrap ...*metadata.Command) *Frames {
 	hash, err := hasher.Hash(ctx, "secret")
 	must(err)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
+	raise := metadata.RaiseVersion{Version: metadata.Oldest}
+	must(router.Commit(ctx, &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}).Err)
 	must(router.Commit(ctx, &metadata.Command{Operation: metadata.OpBootstrap, Body: boot.Append(nil)}).Err)
 	for _, cmd := range afterBootstrap {
 		must(router.Commit(ctx, cmd).Err)

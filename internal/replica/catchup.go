@@ -30,7 +30,7 @@ type AppendQueues interface {
 // peerWindows are the windows to one node. The metadata has its own, because everything on a returning node waits for it.
 type peerWindows struct {
 	metadata, partitions window.Window
-	advertised           atomic.Int64 // by that node; 0 = it has not, as releases before 0.5.0 never do
+	advertised           atomic.Int64 // by that node; 0 = it has not yet
 }
 
 // catchUp is a leader's state for its lagging followers.

@@ -14,8 +14,6 @@ import (
 // messages, and they only let a follower apply its records earlier. So a follower says in each acknowledgement whether it has readers, and
 // the leader withholds the notices of one that has none. That follower learns the index from the next append or heartbeat, within a tick,
 // or requests the notice when it needs it.
-//
-// Followers of releases before 0.6.0 say nothing, and get every notice.
 
 // acksPerRead is for how many acknowledgements a follower expects its last reader to return.
 const acksPerRead = 64

@@ -72,8 +72,6 @@ type Config struct {
 	// ReserveBytes is the free space below which requests are refused with ErrDiskFull. 0 = 16 MiB, but never more than
 	// a 32nd of the disk; negative = none.
 	ReserveBytes int64
-	// RecyclingAllowed reports whether the logs of the metadata and the coordinators may be sealed early on full disks. nil = never.
-	RecyclingAllowed func() bool
 
 	// CheckpointBytes is the log between two checkpoints of a group. 0 = 64 MiB.
 	CheckpointBytes int64
@@ -93,8 +91,8 @@ type Config struct {
 	// A manual host cannot wait, so it must have none.
 	MoveRate int64
 
-	// VerifyCopies reports whether the voters that stay are scrubbed before one is demoted. All nodes must understand that. nil = never.
-	VerifyCopies func() bool
+	// VerifyCopies has the voters that stay scrubbed before one is demoted.
+	VerifyCopies bool
 
 	// Manual starts no goroutines: the host's owner calls Host.Turn until it reports false. For simulations, in which nothing may wait for
 	// another goroutine.

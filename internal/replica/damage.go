@@ -71,15 +71,15 @@ func (h *Host) Repaired() uint64 { return h.damage.repaired.Load() }
 // needsFreshSegment reports whether the leader of the metadata or a coordinator should seal a segment that is corrupt everywhere.
 // The state in memory is complete, and the checkpoint that follows the seal replaces the segment.
 func (g *Group) needsFreshSegment() bool {
-	allowed, t := g.host.cfg.RecyclingAllowed, &g.host.damage
-	if !g.stateOnly() || allowed == nil {
+	if !g.stateOnly() {
 		return false
 	}
+	t := &g.host.damage
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.byFile) == 0 {
 		return false
 	}
 	segments := g.log.Segments()
-	return t.byFile[segments[len(segments)-1].File].NoCopy && allowed()
+	return t.byFile[segments[len(segments)-1].File].NoCopy
 }

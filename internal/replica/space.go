@@ -188,16 +188,15 @@ func (g *Group) stateOnly() bool { return g.cfg.stateOnly() }
 // needsRecycling reports whether the leader of the metadata or a coordinator should seal its segment. Such a segment has no messages, so
 // every replica deletes it after the checkpoint that the seal causes.
 func (g *Group) needsRecycling() bool {
-	disk, allowed := g.host.dir.Space, g.host.cfg.RecyclingAllowed
-	if !g.stateOnly() || allowed == nil {
+	if !g.stateOnly() {
 		return false
 	}
-	if _, level := g.fullestReplica(); level == nodedir.Ordinary && !g.SpaceLow() || !allowed() {
+	if _, level := g.fullestReplica(); level == nodedir.Ordinary && !g.SpaceLow() {
 		return false
 	}
 	// All 17 logs together stay within the space between the floors of Progress and Session.
 	segments := g.log.Segments()
-	return segments[len(segments)-1].FileBytes >= max(disk.Emergency()/256, 8<<10)
+	return segments[len(segments)-1].FileBytes >= max(g.host.dir.Space.Emergency()/256, 8<<10)
 }
 
 // isRecycling reports whether an entry is the seal of needsRecycling, which means nothing to the Machine.

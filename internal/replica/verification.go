@@ -67,8 +67,8 @@ type logCheck struct {
 func (m *Mover) awaitIntactCopies(step membership.Step, healthy []uint64) membership.Step {
 	members, dead := m.Members(), m.assignment.Load().Dead
 	var staying []uint64
-	switch enabled := m.g.host.cfg.VerifyCopies; {
-	case enabled == nil || !enabled():
+	switch {
+	case !m.g.host.cfg.VerifyCopies:
 		return step
 	case step.Action == membership.Demote && !slices.Contains(dead, step.Replica):
 		staying = members.Staying(step.Replica)

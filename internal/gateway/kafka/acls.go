@@ -10,15 +10,11 @@ import (
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/wire"
 )
 
-// aclError translates an error of admin's operations on ACLs. Until all nodes are upgraded, the answer is that of a Kafka broker without
-// an authorizer, on which tools such as MirrorMaker skip ACLs.
+// aclError translates an error of admin's operations on ACLs.
 func aclError(err error) error {
 	switch {
-	case errors.Is(err, wire.ErrFeatureUnavailable):
-		return errorf(codeSecurityDisabled, "%v", err)
 	case errors.Is(err, command.ErrInvalidACL):
 		return errorf(codeInvalidRequest, "%v", err)
 	case errors.Is(err, command.ErrTooManyACLs):

@@ -17,10 +17,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// The API is offered before the upgrade too, because librdkafka would otherwise look for another coordinator forever.
-var errConsumerProtocolNeedsUpgrade = errorf(codeUnsupportedVersion,
-	"group.protocol=consumer %s; until then set group.protocol=classic", metadata.NeedsUpgrade)
-
 // consumerGroupHeartbeat runs on the reader only to copy the client id.
 func (c *conn) consumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) finisher {
 	clientID := c.memberClientID()
@@ -64,9 +60,6 @@ func partitionIndexes(partitions []coordinator.AssignedPartition) []int32 {
 func (c *conn) sendHeartbeat(
 	access *broker.Access, req *kmsg.ConsumerGroupHeartbeatRequest, clientID string,
 ) (none coordinator.ConsumerReply, _ error) {
-	if err := checkFeature(access, metadata.ConsumerProtocol, errConsumerProtocolNeedsUpgrade); err != nil {
-		return none, err
-	}
 	if err := authorizeGroup(access, acl.Read, req.Group); err != nil {
 		return none, err
 	}

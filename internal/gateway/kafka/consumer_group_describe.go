@@ -42,9 +42,6 @@ func (c *conn) consumerGroupDescribe(access *broker.Access, req *kmsg.ConsumerGr
 }
 
 func (c *conn) findConsumerGroup(access *broker.Access, id string) (d coordinator.Description, err error) {
-	if err = checkFeature(access, metadata.ConsumerProtocol, errConsumerProtocolNeedsUpgrade); err != nil {
-		return d, err
-	}
 	if d, err = askGroup(c, access, id, (*coordinator.Leader).Describe); err != nil {
 		return d, err
 	}

@@ -39,9 +39,7 @@ func (c *conn) coordinatorNode(ctx context.Context, access *broker.Access, kind 
 	case groupCoordinator:
 		err = authorizeGroup(access, acl.Describe, key)
 	case transactionCoordinator:
-		if err = checkTransactions(access); err == nil {
-			err = authorizeTransaction(access, acl.Describe, key)
-		}
+		err = authorizeTransaction(access, acl.Describe, key)
 	default:
 		err = errorf(codeInvalidRequest, "coordinator type %d is not supported", kind)
 	}

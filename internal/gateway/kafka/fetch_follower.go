@@ -13,7 +13,6 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // Fetching from followers (KIP-392). The leader redirects a consumer to a follower in its rack. The follower has one answer for everything
@@ -53,7 +52,7 @@ func (c *conn) viewRack(access *broker.Access, req *kmsg.FetchRequest) rackView 
 	v := rackView{nodes: c.nodes(), redirectable: !c.needs(stayOnLeader) && !wraps(req)}
 	self, _ := findNode(v.nodes, int32(g.cfg.Replica))
 	v.sameZone = self.Rack == req.Rack
-	v.enabled = v.redirectable && g.cfg.FollowerFetch && access.Catalog.Supports(metadata.FollowerFetch)
+	v.enabled = v.redirectable && g.cfg.FollowerFetch
 	switch {
 	case !v.enabled:
 		v.refusal = broker.RefusedDisabled

@@ -138,11 +138,7 @@ func (c *conn) askForGrants(access *broker.Access, req *kmsg.ProduceRequest, r *
 	}
 	ctx, cancel := context.WithTimeout(c.closing, min(wait, requestTimeout(req.TimeoutMillis)))
 	defer cancel()
-	var grants []txn.Grant
-	err := checkTransactions(access)
-	if err == nil {
-		grants, err = access.GrantsFor(ctx, *req.TransactionID, r.producer, req.Version >= produceAddsSince, partitions)
-	}
+	grants, err := access.GrantsFor(ctx, *req.TransactionID, r.producer, req.Version >= produceAddsSince, partitions)
 	switch {
 	case errors.Is(err, wire.ErrUnauthorized):
 		err = errForeignTransactionalID

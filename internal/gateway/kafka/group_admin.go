@@ -122,9 +122,7 @@ func (c *conn) deleteGroups(access *broker.Access, req *kmsg.DeleteGroupsRequest
 // deleteGroup deletes a share group's queue last, because the permission to delete the group depends on it.
 func (c *conn) deleteGroup(access *broker.Access, id string) error {
 	var share bool
-	if access.Catalog.Supports(metadata.ShareGroups) {
-		access.SyncCatalog() // if this fails, so does only the deletion of a queue
-	}
+	access.SyncCatalog() // if this fails, so does only the deletion of a queue
 	err := c.callGroup(access, id, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
 		share = l.IsShare(who, id)
 		l.Delete(who, id, reply)

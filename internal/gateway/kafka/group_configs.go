@@ -32,9 +32,6 @@ func groupConfigs(access *broker.Access, id string, req *kmsg.DescribeConfigsReq
 	var entries []configEntry
 	for i := range metadata.QueueConfigs {
 		config := &metadata.QueueConfigs[i]
-		if !access.Catalog.SupportsQueueConfig(config.Name) { // a client may write back what it has read
-			continue
-		}
 		value, set := config.Value(q)
 		e := configEntry{Name: config.Name, Value: &value, Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigType(config.Type)}
 		if set {
@@ -77,7 +74,7 @@ func (c *conn) configureGroup(
 		}
 	}
 	for _, config := range metadata.QueueConfigs {
-		if _, named := values[config.Name]; how.Replace && !named && access.Catalog.SupportsQueueConfig(config.Name) {
+		if _, named := values[config.Name]; how.Replace && !named {
 			values[config.Name] = ""
 		}
 	}

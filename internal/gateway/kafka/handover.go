@@ -25,7 +25,7 @@ func (c *conn) checkHandover(access *broker.Access, group string, reads func() c
 		return store.TopicState(cat, group, topic) != coordinator.TopicFollowed
 	})
 	handedOver, err = c.handOverTopics(access, group, origin, followed)
-	if errors.Is(err, coordinator.ErrHandover) && origin.Used && origin.Added.Divisible && cat.Supports(metadata.RepeatedHandovers) &&
+	if errors.Is(err, coordinator.ErrHandover) && origin.Used && origin.Added.Divisible &&
 		(len(handedOver) > 0 || len(c.existingTopics(cat, reads())) > len(followed)) {
 		err = nil
 	}

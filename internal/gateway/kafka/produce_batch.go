@@ -152,7 +152,7 @@ func (b *producedBatch) validate(access *broker.Access, batch recordbatch.Batch)
 	switch {
 	case err != nil:
 		return summary, err
-	case summary.Keyless > 0 && access.Catalog.Compacts(topic):
+	case summary.Keyless > 0 && topic.Compacted():
 		b.reportKeyless(batch)
 		return summary, fmt.Errorf("%w: the topic is compacted, and %d of %d records have no key",
 			recordbatch.ErrInvalid, summary.Keyless, batch.Count())

@@ -49,10 +49,6 @@ func (c *conn) quorumStatus(access *broker.Access, req *kmsg.DescribeQuorumReque
 	if t := req.Topics; len(t) != 1 || t[0].Topic != metadataTopic || len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0 {
 		return none, errorf(codeUnknownTopicOrPartition, "only partition 0 of %s has a quorum to describe", metadataTopic)
 	}
-	tooOld := errorf(codeUnsupportedVersion, "DescribeQuorum %s", metadata.NeedsUpgrade)
-	if err := checkFeature(access, metadata.KafkaTools, tooOld); err != nil {
-		return none, err
-	}
 	return c.g.cfg.Admin.MetadataQuorum(c.ctx)
 }
 

@@ -145,8 +145,6 @@ func (a *scramAlteration) commit(ctx context.Context, access *broker.Access) err
 	switch err := access.AlterScram(ctx, a.user, a.changes); {
 	case errors.Is(err, wire.ErrResourceNotFound):
 		return errNoScramCredential
-	case errors.Is(err, broker.ErrPasswordKept):
-		return errorf(codeUnsupportedVersion, "%v", err)
 	case errors.Is(err, broker.ErrPasswordUnproven), errors.Is(err, broker.ErrOwnCredential):
 		return errorf(codeClusterAuthorizationFailed, "%v", err)
 	case errors.Is(err, wire.ErrCannotDeleteUser):

@@ -33,25 +33,24 @@ type progressExporter struct {
 func (e *progressExporter) export(
 	ctx context.Context, asked *kmsg.DescribeShareGroupOffsetsRequestGroup, topics []describedShareTopic,
 ) error {
-	var wanted, knowsDelays, knowsTimetables bool
+	var wanted, knowsTimetables bool
 	asked.UnknownTags.Each(func(tag uint32, _ []byte) {
 		wanted = wanted || tag == queue.ProgressTag
-		knowsDelays = knowsDelays || tag == queue.DelaysTag
 		knowsTimetables = knowsTimetables || tag == queue.TimetableTag
 	})
-	if !wanted || asked.Topics != nil || !e.access.Catalog.Supports(metadata.PortableQueues) {
+	if !wanted || asked.Topics != nil {
 		return nil
 	}
 	q := e.access.Catalog.Queue(asked.GroupID)
 	for i := range topics {
 		if q != nil && q.Settings.AllowDelays {
-			if !knowsDelays {
+			if !knowsTimetables {
 				refuseOlderMirror(&topics[i])
 				continue
 			}
 			topics[i].UnknownTags.Set(queue.DelaysTag, nil)
 		}
-		err := e.exportTopic(ctx, asked.GroupID, &topics[i], knowsTimetables)
+		err := e.exportTopic(ctx, asked.GroupID, &topics[i])
 		if err != nil && !errors.Is(err, wire.ErrUnauthorized) { // which its partitions report
 			return wire.ErrTransientNotAccepted
 		}
@@ -59,7 +58,7 @@ func (e *progressExporter) export(
 	return nil
 }
 
-// refuseOlderMirror keeps a mirror from creating a copy that would deliver delayed records early.
+// refuseOlderMirror keeps a mirror that cannot read timetables from creating a copy that would deliver delayed records early.
 func refuseOlderMirror(described *describedShareTopic) {
 	for i := range described.Partitions {
 		p := &described.Partitions[i]
@@ -67,7 +66,7 @@ func refuseOlderMirror(described *describedShareTopic) {
 	}
 }
 
-func (e *progressExporter) exportTopic(ctx context.Context, group string, described *describedShareTopic, withTimetable bool) error {
+func (e *progressExporter) exportTopic(ctx context.Context, group string, described *describedShareTopic) error {
 	t, err := e.access.Topic(described.Topic, metadata.ActionReadOffsets)
 	if err != nil {
 		return err
@@ -94,12 +93,6 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 			return err
 		}
 		for i, export := range exports {
-			if !withTimetable {
-				export.Progress, err = export.WithoutTimetable()
-				if err != nil {
-					return err
-				}
-			}
 			*bytes += len(export.Progress)
 			if partitions[i].UnknownTags.Set(queue.ProgressTag, export.Progress); export.HasWorkers {
 				partitions[i].UnknownTags.Set(queue.WorkersTag, nil)

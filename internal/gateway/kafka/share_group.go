@@ -13,13 +13,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-var errShareGroupsNeedUpgrade = errorf(codeUnsupportedVersion, "a share group %s", metadata.NeedsUpgrade)
-
 // checkShareGroup begins every request on a share group.
 func checkShareGroup(access *broker.Access, op acl.Operation, id string) error {
-	if err := checkFeature(access, metadata.ShareGroups, errShareGroupsNeedUpgrade); err != nil {
-		return err
-	}
 	if err := authorizeGroup(access, op, id); err != nil {
 		return err
 	}

@@ -7,14 +7,10 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
 var (
-	// Of the codes that would describe this better, none is final for all clients.
-	errTransactionsNeedUpgrade = errorf(codeTransactionalIDUnauthorized, "transactional.id %s", metadata.NeedsUpgrade)
-
 	errForeignTransactionalID = errorf(codeTransactionalIDUnauthorized, "the transactional id belongs to another user, or ACLs deny it")
 	errNotAttempted           = errorf(codeOperationNotAttempted, "another partition of the request is invalid")
 	errAbortable              = errorf(codeTransactionAbortable, "the partition is not part of an open transaction: abort it")

@@ -54,9 +54,6 @@ func (c *conn) txnOffsetCommit(access *broker.Access, req *kmsg.TxnOffsetCommitR
 
 // commitPending has the group's coordinator store offsets under a grant of the transaction's coordinator.
 func (c *conn) commitPending(access *broker.Access, req *kmsg.TxnOffsetCommitRequest, commit coordinator.PendingCommit) error {
-	if err := checkTransactions(access); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(c.ctx, coordinatorWait)
 	defer cancel()
 	grant := txn.GrantRequest{

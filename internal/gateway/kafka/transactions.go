@@ -18,16 +18,8 @@ import (
 // endRaisesEpochSince is the first version of EndTxn that raises the producer's epoch (KIP-890).
 const endRaisesEpochSince = 5
 
-// checkTransactions fails until all nodes support transactions.
-func checkTransactions(access *broker.Access) error {
-	return checkFeature(access, metadata.Transactions, errTransactionsNeedUpgrade)
-}
-
 // callTransaction runs an operation on the coordinator of a transactional id, which must be on this node.
 func callTransaction[T any](c *conn, access *broker.Access, id string, call broker.GroupCall[T]) (none T, err error) {
-	if err := checkTransactions(access); err != nil {
-		return none, err
-	}
 	ctx, cancel := context.WithTimeout(c.ctx, coordinatorWait)
 	defer cancel()
 	result, err := broker.CallCoordinator(ctx, access, id, call)

@@ -9,49 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/server"
-	"github.com/whippetmq/whippet/whippettest"
 )
 
 func transactional(id int64, epoch int16, value string) []byte {
 	return batch(func(b *kmsg.RecordBatch) {
 		b.Attributes, b.ProducerID, b.ProducerEpoch, b.FirstSequence = 0x10, id, epoch, 0
 	}, value)
-}
-
-// It is not parallel, because it changes the newest cluster version that this process knows.
-func TestTransactionsAwaitTheUpgrade(t *testing.T) {
-	newest := metadata.Newest
-	t.Cleanup(func() { metadata.Newest = newest })
-	metadata.Newest = metadata.Transactions.Version() - 1
-	c := dial(t, whippettest.Start(t).KafkaAddr())
-	c.mustCreate("t", 1)
-	found := call[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
-	wantCode(t, "a group's coordinator", found.ErrorCode, nil)
-	if resp := call[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{Version: 4}); len(resp.FinalizedFeatures) > 0 {
-		t.Errorf("features: %+v", resp.FinalizedFeatures)
-	}
-	wantCode(t, "group.protocol=consumer", c.consumerHeartbeat(consumerJoin("m", "t")).ErrorCode, kerr.UnsupportedVersion)
-	produce := produceRequest("t", transactional(1, 0, "x"))
-	produce.TransactionID = new("a")
-	for api, code := range map[string]int16{
-		"FindCoordinator": call[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{
-			Version: 3, CoordinatorType: 1, CoordinatorKey: "a",
-		}).ErrorCode,
-		"InitProducerId": call[*kmsg.InitProducerIDResponse](c, &kmsg.InitProducerIDRequest{
-			TransactionalID: new("a"), TransactionTimeoutMillis: 1000,
-		}).ErrorCode,
-		"AddOffsetsToTxn": call[*kmsg.AddOffsetsToTxnResponse](c, &kmsg.AddOffsetsToTxnRequest{TransactionalID: "a", Group: "g"}).ErrorCode,
-		"EndTxn":          call[*kmsg.EndTxnResponse](c, &kmsg.EndTxnRequest{Version: 5, TransactionalID: "a"}).ErrorCode,
-		"Produce":         call[*kmsg.ProduceResponse](c, produce).Topics[0].Partitions[0].ErrorCode,
-		"TxnOffsetCommit": call[*kmsg.TxnOffsetCommitResponse](c, &kmsg.TxnOffsetCommitRequest{
-			Version: 5, TransactionalID: "a", Group: "g", Generation: -1,
-			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{}}}},
-		}).Topics[0].Partitions[0].ErrorCode,
-	} {
-		wantCode(t, api, code, kerr.TransactionalIDAuthorizationFailed)
-	}
 }
 
 func TestTransactionTimeoutLimitIsConfigured(t *testing.T) {

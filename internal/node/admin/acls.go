@@ -136,9 +136,8 @@ func (s *Service) deleteWireACLs(ctx context.Context, a *broker.Access, q *wire.
 }
 
 var (
-	errACLsNeedUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "access control with ACLs %s", metadata.NeedsUpgrade)
-	errTooManyACLs     = command.Refusef(command.ErrTooManyACLs, "a cluster can have at most %d ACLs", acl.MaxBindings)
-	errLargeACLChange  = command.Refusef(command.ErrTooManyACLs,
+	errTooManyACLs    = command.Refusef(command.ErrTooManyACLs, "a cluster can have at most %d ACLs", acl.MaxBindings)
+	errLargeACLChange = command.Refusef(command.ErrTooManyACLs,
 		"one request can create or delete at most %d MiB of ACLs: split it", metadata.MaxACLBytes>>20)
 	errLargeACLDeletion = command.Refusef(command.ErrTooManyACLs,
 		"the filters select more than %d MiB of ACLs, or too many of them name neither a user nor an exact resource: split the request",
@@ -147,11 +146,8 @@ var (
 
 // authorizeACLs catches up with the metadata leader, so that a list includes every acknowledged change, and authorizes an action.
 func authorizeACLs(a *broker.Access, action metadata.Action) error {
-	switch {
-	case !a.SyncCatalog():
+	if !a.SyncCatalog() {
 		return wire.ErrTransientNotAccepted
-	case !a.Catalog.Supports(metadata.ACLs):
-		return errACLsNeedUpgrade
 	}
 	return a.RequireCluster(action)
 }

@@ -142,11 +142,7 @@ func (s *Service) activity(t *metadata.Topic, readable bool, order cluster.Order
 
 // SampleTraffic returns the message counters and send latencies of all nodes. Its cost does not depend on the number of partitions.
 func (s *Service) SampleTraffic(ctx context.Context) []wire.NodeActivity {
-	call := trafficCall
-	if !s.cfg.Metadata.Catalog().Supports(metadata.TrafficSamples) {
-		call = metricsCall
-	}
-	return s.collectMetrics(ctx, cluster.Positions(s.cfg.Peers), call)
+	return s.collectMetrics(ctx, cluster.Positions(s.cfg.Peers), trafficCall)
 }
 
 // TopicLag is the lag of all consumer groups of a topic.

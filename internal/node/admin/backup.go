@@ -87,9 +87,6 @@ func (s *Service) restoreEntry(ctx context.Context, a *broker.Access, op wire.Op
 }
 
 func (s *Service) restoreQueue(ctx context.Context, a *broker.Access, m *wire.RestoreQueue) (wire.Reply, error) {
-	if err := a.Catalog.CheckRestoredQueue(m.Entry); err != nil {
-		return new(wire.Queues), err
-	}
 	return new(wire.Queues), s.restoreEntry(ctx, a, metadata.OpRestoreQueue, m.Entry)
 }
 
@@ -112,10 +109,7 @@ func (s *Service) exportQueueProgress(ctx context.Context, a *broker.Access, q *
 		return reply, err
 	}
 	reply.Progress = exports[0].Progress
-	if !q.WithTimetable {
-		reply.Progress, err = exports[0].WithoutTimetable()
-	}
-	return reply, err
+	return reply, nil
 }
 
 func (s *Service) restoreQueueProgress(ctx context.Context, a *broker.Access, q *wire.RestoreQueueProgress) (wire.Reply, error) {
@@ -136,9 +130,6 @@ func (s *Service) restoreQueueProgress(ctx context.Context, a *broker.Access, q 
 }
 
 func (s *Service) getImportTarget(_ context.Context, a *broker.Access, _ *wire.GetImportTarget) (wire.Reply, error) {
-	if !a.Catalog.Supports(metadata.ImportedObjects) {
-		return nil, wire.ErrFeatureUnavailable
-	}
 	id := a.Catalog.StoreIdentity()
 	return &wire.ImportTarget{
 		Location: s.cfg.Keeper.LocalStatus().Location, Cluster: fmt.Sprintf("%x", id.Cluster), Marker: id.Store, Keys: s.cfg.Store.KeyIDs(),

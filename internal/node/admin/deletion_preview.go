@@ -21,7 +21,6 @@ import (
 // previewWait is how long a preview waits for primaries. It is below the console's timeout.
 const previewWait = 3 * time.Second
 
-// outlookQuery needs no cluster version: an older node refuses it, and its partitions are reported as unknown.
 var outlookQuery = route.Query[upkeep.Limits, partition.Outlook]{
 	Kind: route.QueryOutlook, Effect: command.Read, Primary: true, Request: route.Fixed[upkeep.Limits],
 	Reply: func(c *route.Coder, o *partition.Outlook) {

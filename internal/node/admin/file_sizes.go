@@ -10,7 +10,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// fileBytesQuery needs no cluster version: an older node refuses it, and the size stays unknown.
 var fileBytesQuery = route.Query[route.None, uint64]{
 	Kind: route.QueryFileBytes, Effect: command.Read, Request: route.Empty, Reply: route.Fixed[uint64],
 }

@@ -21,7 +21,7 @@ import (
 var findingsCall = route.NodeCall[findingsRequest, []finding]{Code: cluster.CodeFindings, Effect: command.Read}
 
 type findingsRequest struct {
-	// For requests the warnings for a user. Release 0.4.0 ignores it, and does not send it: it would take warnings for failures.
+	// For requests the warnings for a user.
 	For *asker `json:",omitempty"`
 }
 
@@ -76,7 +76,7 @@ func (s *Service) collectFindings(ctx context.Context, by inspector) (all []diag
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
 	defer cancel()
 	byNode := task.Map(nodes, func(node uint64) []finding {
-		if node != s.cfg.Peers.Self() && (!s.cfg.Peers.Node(node).Responds() || !by.cat.Supports(metadata.ReplicaHealth)) {
+		if node != s.cfg.Peers.Self() && !s.cfg.Peers.Node(node).Responds() {
 			return nil
 		}
 		found, err := findingsCall.Call(ctx, s.cfg.Router, node, request)

@@ -100,7 +100,6 @@ func (s *Service) probeReaders(ctx context.Context, readers []*diagnosis.Reader)
 	}
 }
 
-// trendCall needs no cluster version: an older node refuses it, and the trend is unknown.
 var trendCall = route.NodeCall[trendRequest, diagnosis.Trend]{Code: cluster.CodeGroupTrend, Effect: command.Read}
 
 type trendRequest struct {

@@ -17,7 +17,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// nextRecordCall takes an offset. It needs no cluster version: an older node refuses it, and the record is unknown.
+// nextRecordCall takes an offset.
 var nextRecordCall = route.PrimaryCall[uint64, diagnosis.RecordOffsets]{
 	Code: cluster.CodeNextRecord, Effect: command.Read, Request: route.Fixed[uint64], Reply: route.Fixed[diagnosis.RecordOffsets],
 }

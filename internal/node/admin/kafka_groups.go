@@ -24,8 +24,8 @@ func (s *Service) registerKafkaGroups() {
 		broker.Command{Run: broker.Handle(s.setKafkaOffsets), Authorize: broker.ByHandler, Timeout: store.CommitWait},
 		broker.Command{Run: broker.Handle(s.deleteKafkaGroup), Authorize: broker.ByHandler, Timeout: store.CommitWait},
 		broker.Command{Run: broker.Handle(s.describeKafkaGroups), Authorize: broker.ByHandler},
-		broker.Command{Run: broker.Handle(s.seekKafkaGroup), Feature: metadata.WholeKafkaGroups, Authorize: broker.ByHandler, Refusal: refuse},
-		broker.Command{Run: broker.Handle(s.removeKafkaGroup), Feature: metadata.WholeKafkaGroups, Authorize: broker.ByHandler, Refusal: refuse},
+		broker.Command{Run: broker.Handle(s.seekKafkaGroup), Authorize: broker.ByHandler, Refusal: refuse},
+		broker.Command{Run: broker.Handle(s.removeKafkaGroup), Authorize: broker.ByHandler, Refusal: refuse},
 	)
 }
 
@@ -49,8 +49,6 @@ func (s *Service) onGroupInTopic(
 	switch {
 	case err != nil:
 		return nil, err
-	case !a.Catalog.Supports(metadata.KafkaAdmin):
-		return nil, wire.ErrFeatureUnavailable
 	case a.Catalog.Coordinators() == nil && q.Code() != wire.CodeSetKafkaOffsets:
 		return nil, wire.ErrConsumerGroupNameNotFound
 	}
@@ -96,10 +94,7 @@ func (s *Service) TopicsWithKafkaGroups(ctx context.Context) (map[[2]uint32]bool
 
 // describeKafkaGroups answers 9037.
 func (s *Service) describeKafkaGroups(ctx context.Context, a *broker.Access, q *wire.DescribeKafkaGroups) (wire.Reply, error) {
-	switch cat := a.Catalog; {
-	case cat.Coordinators() != nil && !cat.Supports(metadata.WholeKafkaGroups):
-		return nil, wire.ErrFeatureUnavailable
-	case q.Name == "":
+	if q.Name == "" {
 		return s.listKafkaGroups(ctx, a.Subject()), nil
 	}
 	g, err := s.kafkaGroup(ctx, a.Subject(), q.Name)

@@ -80,10 +80,6 @@ func (s *Service) seek(ctx context.Context, who metadata.Subject, q *wire.SeekKa
 	}
 	var result wire.KafkaGroupChange
 	err = s.askCoordinator(ctx, who, acl.Read, q.Name, commit, &result)
-	if !command.EffectOf(q).Repeatable() && errors.Is(err, wire.ErrTransientNotAccepted) {
-		// A coordinator of release 0.3 gives this status for a record that may yet commit.
-		return nil, wire.ErrTransientNotCommitted
-	}
 	return change, cmp.Or(err, result.Err())
 }
 

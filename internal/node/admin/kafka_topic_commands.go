@@ -27,10 +27,10 @@ func (s *Service) registerKafkaTopics() {
 	s.cfg.Broker.Register(broker.Command{
 		Run: broker.Handle(s.getKafkaTopics), Authorize: broker.ByHandler,
 	}, broker.Command{
-		Run: broker.Handle(s.configureKafkaTopic), ActiveLogin: true, Feature: metadata.KafkaAdmin, Authorize: broker.ByHandler,
+		Run: broker.Handle(s.configureKafkaTopic), ActiveLogin: true, Authorize: broker.ByHandler,
 		Explain: coarseLimit, Refusal: broker.RefuseWith(func(r *wire.KafkaTopicChange, why wire.Refusal) { r.Refusal = why }),
 	}, broker.Command{
-		Run: broker.Handle(s.deleteRecords), ActiveLogin: true, Feature: metadata.KafkaAdmin, Authorize: broker.ByHandler,
+		Run: broker.Handle(s.deleteRecords), ActiveLogin: true, Authorize: broker.ByHandler,
 		Refusal: broker.RefuseWith(func(r *wire.DeletedRecords, why wire.Refusal) { r.Refusal = why }),
 	})
 }
@@ -45,15 +45,9 @@ func coarseLimit(err error) error {
 
 // getKafkaTopics answers 9033.
 func (s *Service) getKafkaTopics(ctx context.Context, a *broker.Access, q *wire.GetKafkaTopics) (wire.Reply, error) {
-	if q.Select == wire.SelectByStream && !a.Catalog.Supports(metadata.KafkaTopics) {
-		return nil, wire.ErrFeatureUnavailable // at once: this form only adds to what the caller shows of a topic
-	}
 	err := a.AwaitLogin()
 	if err != nil {
 		return nil, err
-	}
-	if !a.Catalog.Supports(metadata.KafkaTopics) {
-		return nil, wire.ErrFeatureUnavailable
 	}
 	var t *metadata.Topic
 	switch q.Select {
@@ -208,8 +202,6 @@ func (s *Service) deleteRecords(ctx context.Context, a *broker.Access, q *wire.D
 	start, err := deleteRecordsCall.Call(ctx, s.partition(t, mp), int64(q.Before)) // wire.EndOffset becomes store.LatestOffset
 	auditDeletedRecords(a, err, t, q.Partition, int64(q.Before), start)
 	switch {
-	case errors.Is(err, wire.ErrInvalidCommand):
-		return nil, wire.ErrFeatureUnavailable // the primary runs an older release
 	case errors.Is(err, wire.ErrInvalidOffset):
 		return nil, command.Refusef(wire.ErrInvalidOffset, "the offset is beyond the end of the partition")
 	case err != nil:

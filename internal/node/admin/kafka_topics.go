@@ -129,8 +129,6 @@ func (s *Service) PlanTopic(ctx context.Context, a *broker.Access, t NewKafkaTop
 		return nil, broker.ErrInvalidKafkaName
 	case metadata.ReservedKafkaName(t.Name):
 		return nil, command.Refusef(wire.ErrInvalidTopicName, "%s is the name of an internal topic of Kafka, and is reserved", t.Name)
-	case len(t.Replicas) > 0 && !a.Catalog.Supports(metadata.AssignedReplicas):
-		return nil, broker.ErrAssignmentNeedsUpgrade
 	case t.Partitions < 1 || t.Partitions > wire.MaxPartitionsPerRequest:
 		return nil, command.Refusef(wire.ErrInvalidPartitionsCount, "a new topic has 1 to %d partitions", wire.MaxPartitionsPerRequest)
 	case t.Factor == 0 || t.Factor < -1 || t.Factor > nodes && nodes > 1:

@@ -175,9 +175,6 @@ func runKafkaLag(ctx context.Context, j *route.Job, committed int64) (kafkaLag, 
 	if err := j.Part.MeasureKafkaOffset(ctx, &o, j.Store.NewBudget(nil)); err != nil {
 		return kafkaLag{}, err
 	}
-	if !j.Store.Catalog().Supports(metadata.BlockedLag) {
-		o.Blocked = 0
-	}
 	return kafkaLag{uint64(o.Start), uint64(o.End), o.Waiting, o.Blocked}, nil
 }
 

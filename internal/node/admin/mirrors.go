@@ -18,7 +18,7 @@ import (
 // current catalog.
 
 func (s *Service) registerMirrors() {
-	read := func(a *broker.Access) error { return authorizeMirroring(a, metadata.ActionReadServers) }
+	read := func(a *broker.Access) error { return a.RequireCluster(metadata.ActionReadServers) }
 	refusal := broker.RefuseWith(func(r *wire.Mirrors, why wire.Refusal) { r.Refusal = why })
 	s.cfg.Broker.Register(
 		broker.Command{
@@ -53,14 +53,6 @@ func explainMirrorError(err error) error {
 		return &wire.Refusal{Code: code, Reason: reason}
 	}
 	return coarse(err)
-}
-
-func authorizeMirroring(a *broker.Access, actions ...metadata.Action) error {
-	err := a.RequireCluster(actions...)
-	if err == nil && !a.Catalog.Supports(metadata.Mirrors) {
-		return command.Refusef(wire.ErrFeatureUnavailable, "mirroring %s", metadata.NeedsUpgrade)
-	}
-	return err
 }
 
 // mirrorChangeActions includes the permission to manage ACLs if the mirror copies them before or after the change.
@@ -116,7 +108,7 @@ func oneMirror(status *wire.MirrorStatus, err error) (wire.Reply, error) {
 
 func (s *Service) putMirror(ctx context.Context, a *broker.Access, q *wire.PutMirror) (wire.Reply, error) {
 	m := q.Settings
-	if err := authorizeMirroring(a, mirrorChangeActions(a.Catalog, m.Name, m.ACLs)...); err != nil {
+	if err := a.RequireCluster(mirrorChangeActions(a.Catalog, m.Name, m.ACLs)...); err != nil {
 		return nil, err
 	}
 	operation, put := "UpdateMirror", s.cfg.Mirrors.Update
@@ -135,7 +127,7 @@ func (s *Service) putMirror(ctx context.Context, a *broker.Access, q *wire.PutMi
 }
 
 func (s *Service) controlMirror(ctx context.Context, a *broker.Access, q *wire.ControlMirror) (result wire.Reply, err error) {
-	if err := authorizeMirroring(a, mirrorChangeActions(a.Catalog, q.Name, false)...); err != nil {
+	if err := a.RequireCluster(mirrorChangeActions(a.Catalog, q.Name, false)...); err != nil {
 		return nil, err
 	}
 	if err := checkMirrorOptions(q); err != nil {

@@ -63,9 +63,7 @@ func (s *Service) pin(ctx context.Context, a *broker.Access, o wire.Object) (wir
 }
 
 func (s *Service) pinKafkaGroup(ctx context.Context, a *broker.Access, o wire.Object) (pin wire.Pins, err error) {
-	if a.Catalog.Supports(metadata.PinnedRequests) {
-		err = s.askCoordinator(ctx, a.Subject(), acl.Describe, o.Name.String(), &wire.GetPin{Object: o}, &pin)
-	}
+	err = s.askCoordinator(ctx, a.Subject(), acl.Describe, o.Name.String(), &wire.GetPin{Object: o}, &pin)
 	if errors.Is(err, wire.ErrUnauthorized) || errors.Is(err, wire.ErrConsumerGroupNameNotFound) {
 		return "", nil
 	}

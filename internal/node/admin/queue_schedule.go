@@ -11,9 +11,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-var errScheduleNeedsUpgrade = command.Refusef(wire.ErrFeatureUnavailable,
-	"listing or canceling scheduled records %s", metadata.NeedsUpgrade)
-
 func (s *Service) registerQueueSchedule() {
 	s.cfg.Broker.Register(broker.Command{
 		Run: broker.Handle(s.listScheduled), ActiveLogin: true, Authorize: broker.ByHandler, Explain: broker.ExplainQueueError,
@@ -30,14 +27,7 @@ func authorizeSchedule(a *broker.Access, ref wire.QueueRef) (none queue.Subscrib
 	if err != nil {
 		return none, err
 	}
-	sub, err := a.AuthorizedSubscription(acl.Read, ref.Name, t)
-	if err != nil {
-		return none, err
-	}
-	if !a.Catalog.Supports(metadata.ScheduledMessages) {
-		return none, errScheduleNeedsUpgrade
-	}
-	return sub, nil
+	return a.AuthorizedSubscription(acl.Read, ref.Name, t)
 }
 
 func (s *Service) listScheduled(ctx context.Context, a *broker.Access, q *wire.ListScheduledMessages) (wire.Reply, error) {

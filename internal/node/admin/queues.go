@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 
@@ -90,7 +89,6 @@ func (s *Service) getQueues(ctx context.Context, a *broker.Access, q *wire.GetQu
 			Name: queue.Name, StreamID: t.Stream, TopicID: t.ID, Stream: a.Catalog.StreamByID(t.Stream).Name, Topic: t.Name,
 			Configs: queue.EffectiveConfigs(), Partitions: partitions, HolderID: uint32(selected[i].ID),
 		}
-		maps.DeleteFunc(queues[i].Configs, func(name, _ string) bool { return !a.Catalog.SupportsQueueConfig(name) })
 		if owner := a.Catalog.UserOf(queue.Owner); owner != nil {
 			queues[i].Owner = owner.Name
 		}

@@ -66,9 +66,8 @@ func (s *Service) alterQuotasCommand(ctx context.Context, a *broker.Access, q *w
 }
 
 var (
-	errQuotasNeedUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "setting quotas %s", metadata.NeedsUpgrade)
-	errTooManyQuotas     = command.Refusef(command.ErrTooManyQuotas, "at most %d entities can have quotas", quota.MaxEntries)
-	errLargeQuotaChange  = command.Refusef(command.ErrTooManyQuotas,
+	errTooManyQuotas    = command.Refusef(command.ErrTooManyQuotas, "at most %d entities can have quotas", quota.MaxEntries)
+	errLargeQuotaChange = command.Refusef(command.ErrTooManyQuotas,
 		"one request can change at most %d MiB of quotas: split it", metadata.MaxQuotaBytes>>20)
 )
 
@@ -103,8 +102,6 @@ func (s *Service) AlterQuotas(ctx context.Context, a *broker.Access, changes []q
 	}
 	body := (&metadata.AlterQuotas{Actor: a.Actor(), Changes: changes}).Append(nil)
 	switch {
-	case !a.Catalog.Supports(metadata.Quotas):
-		return errQuotasNeedUpgrade
 	case len(body) > metadata.MaxQuotaBytes:
 		return errLargeQuotaChange
 	case validateOnly && a.Catalog.Quotas().With(changes).Len() > quota.MaxEntries:

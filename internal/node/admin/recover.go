@@ -33,9 +33,6 @@ func (s *Service) recoverPartition(ctx context.Context, a *broker.Access, q *wir
 	if err != nil {
 		return nil, err
 	}
-	if !a.Catalog.Supports(metadata.RecoveredGroups) {
-		return &wire.PartitionRecovery{Refusal: `a recovery needs cluster version 12: upgrade all nodes, and replace those that are lost`}, nil
-	}
 	committed := s.highestCommitted(ctx, a.Catalog, ref)
 	found := s.survey(ctx, a.Catalog, ref) // last, since it must see a leader that is elected meanwhile
 	found.Committed = committed

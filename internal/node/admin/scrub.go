@@ -53,9 +53,6 @@ func (s *Service) startScrub(ctx context.Context, a *broker.Access, q *wire.Star
 // callScrubbers calls one node, or all if the name is empty. The reply also lists those that do not answer.
 func (s *Service) callScrubbers(ctx context.Context, name string, call scrubRequest) (wire.Reply, error) {
 	cat := s.cfg.Metadata.Catalog()
-	if !cat.Supports(metadata.Scrub) {
-		return nil, command.Refusef(wire.ErrFeatureUnavailable, "this needs Whippet 0.4 or later on every node")
-	}
 	nodes := slices.DeleteFunc(slices.Clone(broker.Members(cat, s.cfg.Peers)), func(n metadata.Node) bool {
 		return name != "" && n.Name != name
 	})

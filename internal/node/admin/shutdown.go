@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"iter"
-	"math"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -12,7 +11,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -81,8 +79,7 @@ func (s *Service) condition() string {
 func (s *Service) claimTurnToStop(ctx context.Context, addressCache time.Duration) string {
 	for _, intent := range []shutdownIntent{waiting, stopping} {
 		s.intent.Store(uint32(intent))
-		mayRelay := !s.cfg.Metadata.Catalog().Supports(metadata.LearnedAddresses)
-		reason := s.surveyNodes(ctx).obstacle(s.votingGroups(), addressCache, mayRelay)
+		reason := s.surveyNodes(ctx).obstacle(s.votingGroups(), addressCache)
 		if reason != "" {
 			s.intent.Store(uint32(waiting))
 			return reason
@@ -91,26 +88,18 @@ func (s *Service) claimTurnToStop(ctx context.Context, addressCache time.Duratio
 	return ""
 }
 
-// surveyNodes describes the other nodes. During an upgrade they cannot be asked, and those that serve count as long running.
+// surveyNodes describes the other nodes.
 func (s *Service) surveyNodes(ctx context.Context) survey {
 	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
 	defer cancel()
 	peers := s.cfg.Peers
-	asked := s.cfg.Metadata.Catalog().Supports(metadata.OrderedShutdowns)
-	var states map[uint64]shutdownState
-	if asked {
-		states = shutdownStateCall.All(ctx, s.cfg.Router, route.None{})
-	}
+	states := shutdownStateCall.All(ctx, s.cfg.Router, route.None{})
 	var all survey
 	for _, id := range cluster.Positions(peers) {
 		if id == peers.Self() {
 			continue
 		}
 		state, answered := states[id]
-		if !asked {
-			state.Uptime = math.MaxInt64
-			answered = peers.Node(id).Serving()
-		}
 		all = append(all, surveyedNode{
 			shutdownState: state, id: id, name: peers.Name(id), answered: answered, down: peers.Node(id).SilentFor(downAfter),
 		})

@@ -47,9 +47,8 @@ type otherVoter struct {
 	inSync bool
 }
 
-// obstacle returns why this node should not stop now, or "". groups has the other voters of each group in which it votes. mayRelay
-// means that an older node may reach a restarted one only through this one.
-func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Duration, mayRelay bool) string {
+// obstacle returns why this node should not stop now, or "". groups has the other voters of each group in which it votes.
+func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Duration) string {
 	stays := func(n surveyedNode) bool { return !n.down && (!n.answered || n.Intent == running) }
 	if !slices.ContainsFunc(s, stays) {
 		return "" // the whole cluster is being stopped
@@ -67,11 +66,6 @@ func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Durati
 		recent := s.recentSuccessor(others, addressCache)
 		if recent != "" {
 			forAddress = fmt.Sprintf("%s has just started, and clients may still have its former address", recent)
-		}
-	}
-	for _, n := range s {
-		if mayRelay && n.answered && n.Uptime < addressCache {
-			return fmt.Sprintf("%s has just started, and nodes of an earlier release may still have its former address", n.name)
 		}
 	}
 	return forAddress

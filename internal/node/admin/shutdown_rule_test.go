@@ -4,25 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
-
-func TestPossibleRelayWaitsForTheAddressOfARestartedNode(t *testing.T) {
-	groups := slices.Values([][]otherVoter{{{node: 1, inSync: true}, {node: 2, inSync: true}}})
-	for _, tt := range []struct {
-		uptime          time.Duration
-		mayRelay, waits bool
-	}{{time.Second, true, true}, {time.Second, false, false}, {time.Hour, true, false}} {
-		nodes := survey{
-			{shutdownState: shutdownState{Uptime: time.Hour}, id: 1, name: "n0", answered: true},
-			{shutdownState: shutdownState{Uptime: tt.uptime}, id: 2, name: "n1", answered: true},
-		}
-		got := nodes.obstacle(groups, time.Minute, tt.mayRelay)
-		if strings.HasPrefix(got, "n1 has just started") != tt.waits {
-			t.Errorf("%+v: got %q", tt, got)
-		}
-	}
-}
 
 func TestOnlyRelayWaits(t *testing.T) {
 	node := func(id uint64, intent shutdownIntent, relayed ...uint64) surveyedNode {
@@ -41,7 +23,7 @@ func TestOnlyRelayWaits(t *testing.T) {
 		"another relay stops": {survey{node(1, running, 2), node(2, running, 1), node(3, stopping)}, true},
 		"two zones":           {survey{node(1, running, 3, 4), node(2, running, 3, 4), node(3, running, 1, 2), node(4, running, 1, 2)}, true},
 	} {
-		got := tt.nodes.obstacle(slices.Values([][]otherVoter{}), 0, false)
+		got := tt.nodes.obstacle(slices.Values([][]otherVoter{}), 0)
 		if strings.Contains(got, "only through this node") != tt.waits {
 			t.Errorf("%s: got %q", name, got)
 		}

@@ -131,7 +131,7 @@ func (s *Service) getConnections(ctx context.Context, _ *broker.Access, _ *wire.
 	return all, nil
 }
 
-// MetadataQuorum asks the metadata leader for the state of its group. It needs [metadata.KafkaTools].
+// MetadataQuorum asks the metadata leader for the state of its group.
 func (s *Service) MetadataQuorum(ctx context.Context) (store.QuorumStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
 	defer cancel()

@@ -30,7 +30,7 @@ const (
 func (s *Service) registerTiering() {
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.getTieredTopics), Authorize: broker.ByHandler},
-		broker.Command{Run: broker.Handle(s.getTieredTopic), ActiveLogin: true, Feature: metadata.TieredStorage, Authorize: broker.ByHandler},
+		broker.Command{Run: broker.Handle(s.getTieredTopic), ActiveLogin: true, Authorize: broker.ByHandler},
 		broker.Command{
 			Run: broker.Handle(s.getObjectStore), ActiveLogin: true, Authorize: readServers,
 			Refusal: broker.RefuseWith(func(r *wire.ObjectStore, why wire.Refusal) { r.Refusal = why }),

@@ -11,8 +11,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-var errTokensNeedUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "deleting all tokens %s", metadata.NeedsUpgrade)
-
 func (s *Service) registerTokens() {
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(getUserTokens), ActiveLogin: true, Authorize: broker.ByHandler},
@@ -56,9 +54,6 @@ func deleteUserTokens(ctx context.Context, a *broker.Access, q *wire.DeleteUserT
 	u, err := tokenOwner(a, *cmp.Or(q.User, new(wire.ID(a.User()))))
 	if err != nil {
 		return nil, err
-	}
-	if !a.Catalog.Supports(metadata.TokenRevocation) {
-		return nil, errTokensNeedUpgrade
 	}
 	body := metadata.DeleteTokens{Actor: a.Actor(), Owner: metadata.Actor{User: u.ID, CreatedAt: u.CreatedAt}}
 	caller := *a // a loses its user if the token of its own login is deleted

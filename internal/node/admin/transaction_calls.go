@@ -75,13 +75,7 @@ var (
 	}
 	blockageQuery = route.Query[txn.Number, store.Blockage]{
 		Kind: route.QueryBlockage, Effect: command.Read, Request: route.Fixed[txn.Number],
-		Reply: func(c *route.Coder, b *store.Blockage) {
-			if c.Fixed(&b.Number, &b.ProducerID, &b.First, &b.End); c.Optional(true) {
-				c.Fixed(&b.Since)
-			} else { // older nodes neither send nor read it
-				b.Since = b.Number.Time()
-			}
-		},
+		Reply: func(c *route.Coder, b *store.Blockage) { c.Fixed(&b.Number, &b.ProducerID, &b.First, &b.End, &b.Since) },
 	}
 )
 

@@ -28,10 +28,10 @@ func (s *Service) registerTransactions() {
 	blockageQuery.Handle(s.cfg.Router, runBlockage)
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.blockedPartitions), Authorize: requireUser},
-		broker.Command{Run: broker.Handle(s.listTransactions), Authorize: requireTransactions, Timeout: store.ReadWait},
-		broker.Command{Run: broker.Handle(s.describeTransaction), Authorize: requireTransactions},
-		broker.Command{Run: broker.Handle(s.abortTransaction), Authorize: requireTransactions, Timeout: store.CommitWait},
-		broker.Command{Run: broker.Handle(s.deleteTransactionalID), Authorize: requireTransactions, Timeout: store.CommitWait},
+		broker.Command{Run: broker.Handle(s.listTransactions), Authorize: requireUser, Timeout: store.ReadWait},
+		broker.Command{Run: broker.Handle(s.describeTransaction), Authorize: requireUser},
+		broker.Command{Run: broker.Handle(s.abortTransaction), Authorize: requireUser, Timeout: store.CommitWait},
+		broker.Command{Run: broker.Handle(s.deleteTransactionalID), Authorize: requireUser, Timeout: store.CommitWait},
 	)
 }
 
@@ -41,14 +41,6 @@ func requireUser(a *broker.Access) error {
 		return wire.ErrUnauthorized
 	}
 	return nil
-}
-
-func requireTransactions(a *broker.Access) error {
-	err := requireUser(a)
-	if err == nil && !a.Catalog.Supports(metadata.Transactions) {
-		return wire.ErrFeatureUnavailable
-	}
-	return err
 }
 
 // onTransaction is [broker.Access.OnCoordinator] for a transactional id.
@@ -137,9 +129,6 @@ func (s *Service) abortTransaction(ctx context.Context, a *broker.Access, q *wir
 
 func (s *Service) deleteTransactionalID(ctx context.Context, a *broker.Access, q *wire.DeleteTransactionalID) (wire.Reply, error) {
 	return onTransaction(a, acl.Write, q.ID, func() (wire.Reply, error) {
-		if !a.Catalog.Supports(metadata.TrackedTransactions) {
-			return nil, wire.ErrFeatureUnavailable
-		}
 		c := s.cfg.Router.CoordinatorOf(q.ID)
 		if c == nil {
 			return nil, wire.ErrResourceNotFound
@@ -164,7 +153,7 @@ func (s *Service) deleteTransactionalID(ctx context.Context, a *broker.Access, q
 func (s *Service) blockedPartitions(ctx context.Context, a *broker.Access, q *wire.GetBlockedPartitions) (wire.Reply, error) {
 	cat, reply := a.Catalog, new(wire.BlockedPartitions)
 	keys, err := readablePartitions(a, q)
-	if err != nil || !cat.Supports(metadata.Transactions) || cat.Coordinators() == nil {
+	if err != nil || cat.Coordinators() == nil {
 		return reply, err
 	}
 	blockages := s.blockages(ctx, keys, 0)

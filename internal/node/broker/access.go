@@ -52,7 +52,7 @@ func (a *Access) explainDenial(err error) error {
 
 // AwaitLogin is CheckLogin after the wait of a Kafka login for a new cluster's version. The caller must still check its feature.
 func (a *Access) AwaitLogin() error {
-	_ = a.c.awaitVersion()
+	_ = a.c.awaitService()
 	return a.CheckLogin()
 }
 

@@ -144,7 +144,7 @@ func evicted(reason wire.EvictionReason) error { return &metadata.EvictionError{
 func (a *authenticator) extractSecret(caller metadata.Subject, q wire.Request) (secret metadata.Secret, token string, err error) {
 	switch q := q.(type) {
 	case *wire.CreateUser:
-		external := q.Password == "" && q.Status == wire.UserInactive && a.cfg.Metadata.Catalog().Supports(metadata.LastingRevocations)
+		external := q.Password == "" && q.Status == wire.UserInactive
 		if !external {
 			secret.Hash, err = a.hashPassword(q.Password)
 		}
@@ -169,7 +169,7 @@ func (a *authenticator) hashPassword(password string) (string, error) {
 	if err != nil {
 		return "", wire.ErrTransientNotAccepted // overload, or the connection ends
 	}
-	if a.cfg.Scram && a.cfg.Metadata.Catalog().Supports(metadata.KafkaAdmin) {
+	if a.cfg.Scram {
 		return credential.AddScram(hash, password)
 	}
 	return hash, nil
@@ -196,8 +196,6 @@ func (a *authenticator) changePassword(caller metadata.Subject, q *wire.ChangePa
 	}
 	if !secret.Verified {
 		a.penalize(mechanismPassword, user.Name, "wrong current password")
-	} else if user.External() && !cat.Supports(metadata.SinglePassword) { // Kafka's tools could not replace a password hash
-		secret.Hash, err = credential.AddScram("", q.NewPassword)
 	}
 	return secret, err
 }

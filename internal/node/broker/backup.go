@@ -89,9 +89,6 @@ func restoreMessages(ctx context.Context, a *Access, m *wire.RestoreMessages) (w
 }
 
 func (b *Broker) restoreKafkaOffset(ctx context.Context, part store.Key, o wire.RestoredOffset) error {
-	if !b.cfg.Metadata.Catalog().Supports(metadata.KafkaGroups) {
-		return wire.ErrFeatureUnavailable
-	}
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
 	if _, err := b.FindCoordinator(ctx, o.Name); err != nil {

@@ -30,7 +30,7 @@ func (c *Conn) LoginLeased(
 		return nil, err
 	}
 	lease := metadata.NewLease(secret, who.Token, who.Revision)
-	forwarded := c.inForwardedNetwork() && cat.Supports(metadata.ForwardedSessions)
+	forwarded := c.inForwardedNetwork()
 	if forwarded {
 		lease.MarkForwarded()
 	}
@@ -49,16 +49,7 @@ func (c *Conn) LoginLeased(
 
 // available reports whether this node can open leased sessions.
 func (l *leases) available(cat *metadata.Catalog) bool {
-	b := l.b
-	if !cat.Bootstrapped() || b.meta.Frozen() {
-		return false
-	}
-	if !cat.Supports(metadata.LeasedSessions) {
-		b.refusals.early.Log(b.cfg.Logger.Warn, "login refused: the client's protocol is served once all nodes have been upgraded",
-			"cluster_version", cat.Version(), "required", metadata.LeasedSessions.Version())
-		return false
-	}
-	return true
+	return cat.InService() && !l.b.meta.Frozen()
 }
 
 // Bind joins the connection to a leased session. The error is [wire.ErrUnauthenticated] if there is no such session with that secret,

@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -35,9 +34,7 @@ func capabilities(_ context.Context, a *Access, m *wire.Capabilities) (wire.Repl
 	if c.forwarding() {
 		flags |= wire.CanForward
 	}
-	if a.Catalog.Supports(metadata.CompressedBatches) {
-		flags |= wire.CanCompress
-	}
+	flags |= wire.CanCompress
 	if c.remembersChanges(a.bound) {
 		flags |= wire.CanReplay
 	}

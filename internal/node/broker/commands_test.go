@@ -83,7 +83,7 @@ func TestDispatcherAppliesTheRow(t *testing.T) {
 	r := newRig(t)
 	runs, outcome := 0, error(nil)
 	r.b.Register(Command{
-		Catalog: Current, Feature: metadata.Scrub, Timeout: time.Minute,
+		Catalog: Current, Feature: metadata.Feature(metadata.Newest), Timeout: time.Minute,
 		Authorize: OnCluster(metadata.ActionReadServers, metadata.ActionManageUsers),
 		Run: customHandler(func(ctx context.Context, a *Access) (wire.Reply, error) {
 			runs++

@@ -6,7 +6,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -19,8 +18,6 @@ const compressionWait = 5 * time.Second
 func (b *Broker) verifyCompressed(ctx context.Context, batch wire.Batch, inspect func(plain wire.Batch)) error {
 	size := compressed.PlainLength(batch)
 	switch {
-	case !b.cfg.Metadata.Catalog().Supports(metadata.CompressedBatches):
-		return wire.ErrFeatureUnavailable
 	case size > int64(b.maxBatch()):
 		return wire.ErrTooBigMessagePayload
 	case !b.takeCompressionMemory(ctx, size):

@@ -35,7 +35,7 @@ func compressSend(c *Conn, batch wire.Batch, codec compressed.Codec) (wire.Batch
 
 // Compress returns a checked batch as the topic stores it, and may overwrite it.
 func (p KafkaPartition) Compress(batch recordbatch.Batch) (recordbatch.Batch, wire.ErrorCode) {
-	codec := p.c.b.cfg.Metadata.Catalog().Compression(p.Topic)
+	codec := p.Topic.SendCodec()
 	if codec == compressed.None || batch.Codec() != recordbatch.Uncompressed {
 		return batch, 0
 	}

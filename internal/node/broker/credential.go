@@ -66,7 +66,7 @@ func (who Identity) renewable(cat *metadata.Catalog, now uint64) bool {
 		token := cat.TokenByHash(who.Token)
 		return token != nil && !token.Expired(now)
 	case who.Revision == 0:
-		return !cat.Supports(metadata.TraceableCredentials) // nodes of the previous release still issue such tokens
+		return false
 	}
 	return who.Revision == user.Revision
 }
@@ -148,10 +148,6 @@ func ticket(_ context.Context, a *Access, _ *wire.Ticket) (wire.Reply, error) {
 	cat, now := a.Catalog, a.c.b.cfg.Clock.Now()
 	if !a.bound.login.renewable(cat, now) {
 		return nil, wire.ErrUnauthorized
-	}
-	if a.bound.login.Token != "" && !cat.Supports(metadata.TraceableCredentials) {
-		// Older nodes cannot read a ticket that names its access token, and sessions from one that does not would outlive the token.
-		return nil, wire.ErrFeatureUnavailable
 	}
 	user := a.bound.login.user(cat)
 	t := credential.Ticket{

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/auth/credential"
@@ -14,7 +13,6 @@ func TestExpiredTokenLeavesSessionsAlone(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	root := r.root()
-	r.raiseVersion(metadata.TraceableCredentials.Version())
 	var token wire.RawToken
 	if err := token.Decode(root.must(&wire.CreatePersonalAccessToken{Name: "short", Expiry: 1})); err != nil {
 		t.Fatal(err)
@@ -30,8 +28,7 @@ func TestExpiredTokenLeavesSessionsAlone(t *testing.T) {
 	}
 }
 
-// While nodes of version 7 may be running, no ticket derives from an access token, and their HTTP tokens can be refreshed.
-func TestCredentialsDuringUpgrade(t *testing.T) {
+func TestDerivedCredentialsNameTheirSource(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	var token wire.RawToken
@@ -44,21 +41,16 @@ func TestCredentialsDuringUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := r.machine.Catalog().TicketKey()
-	for _, version := range []uint16{7, 8} {
-		r.raiseVersion(version)
-		reply, err := ticket(t.Context(), p.conn.newAccess(admitted{p.conn.bound.Load()}), nil)
-		if version == 7 {
-			if !errors.Is(err, wire.ErrFeatureUnavailable) {
-				t.Errorf("version 7: ticket for a login with an access token: %v", err)
-			}
-		} else if err != nil {
-			t.Fatal(err)
-		} else if ticket, err := credential.VerifyTicket(key, reply.(*wire.TicketReply).Token, 0); ticket.Token == "" {
-			t.Errorf("version 8: ticket %+v, %v", ticket, err)
-		}
-		if err := p.conn.CheckRenewable(Identity{User: metadata.RootUser}); (err == nil) != (version == 7) {
-			t.Errorf("version %d: refresh of a token that names no credential: %v", version, err)
-		}
+	reply, err := ticket(t.Context(), p.conn.newAccess(admitted{p.conn.bound.Load()}), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ticket, err := credential.VerifyTicket(key, reply.(*wire.TicketReply).Token, 0)
+	if ticket.Token == "" {
+		t.Errorf("ticket %+v, %v", ticket, err)
+	}
+	if p.conn.CheckRenewable(Identity{User: metadata.RootUser}) == nil {
+		t.Error("a token that names no credential can be refreshed")
 	}
 }
 

@@ -52,15 +52,14 @@ func (b *Broker) ExternalIdentity(ctx context.Context, name string) (Identity, e
 	return who, nil
 }
 
+var errStarting = fmt.Errorf("the cluster is starting: %w", wire.ErrTransientNotAccepted)
+
 // ProviderIdentity is ExternalIdentity for an issuer that logs in people or names their groups. It refuses a user that has credentials of
 // its own: the account may be somebody else's, and a login with those credentials would escape the denies of the groups.
 func (b *Broker) ProviderIdentity(ctx context.Context, name string, groups acl.Groups) (Identity, error) {
 	cat := b.cfg.Metadata.Catalog()
-	switch {
-	case !cat.Bootstrapped() || !cat.Supports(metadata.KafkaTopics): // a new cluster is about to get its version
-		return Identity{}, fmt.Errorf("the cluster is starting, or has nodes of an old release: %w", wire.ErrTransientNotAccepted)
-	case !groups.IsZero() && !cat.Supports(metadata.GroupACLs):
-		return Identity{}, command.Refusef(wire.ErrUnauthenticated, "a login through an issuer with groups_claim %s", metadata.NeedsUpgrade)
+	if !cat.InService() {
+		return Identity{}, errStarting
 	}
 	who, err := b.ExternalIdentity(ctx, name)
 	if errors.Is(err, errRootPrincipal) {
@@ -93,8 +92,8 @@ func (b *Broker) ensureUser(ctx context.Context, name string) error {
 	switch cat := b.cfg.Metadata.Catalog(); {
 	case cat.UserByName(name) != nil:
 		return nil
-	case !cat.Bootstrapped() || !cat.Supports(metadata.ExternalUsers):
-		return fmt.Errorf("external users need cluster version %d: %w", metadata.ExternalUsers.Version(), wire.ErrTransientNotAccepted)
+	case !cat.InService():
+		return errStarting
 	case !clock.Sleep(ctx, time.Until(creation.next)):
 		return fmt.Errorf("too many new users are logging in: %w", wire.ErrTransientNotAccepted)
 	}

@@ -3,14 +3,11 @@ package broker
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -18,10 +15,6 @@ import (
 func TestLoginsCreateTenUsersASecond(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		if _, err := r.b.ExternalIdentity(t.Context(), "early"); !errors.Is(err, wire.ErrTransientNotAccepted) {
-			t.Errorf("below the cluster version: %v", err)
-		}
-		r.raiseVersion(metadata.ExternalUsers.Version())
 		logIn := func(name func(i int) string) int32 {
 			var logins sync.WaitGroup
 			var admitted atomic.Int32
@@ -43,27 +36,6 @@ func TestLoginsCreateTenUsersASecond(t *testing.T) {
 		}
 		if n := logIn(func(i int) string { return fmt.Sprint(i) }); n < 45 || n > 51 || r.b.UserCount() > 53 {
 			t.Errorf("%d of 100 new users logged in within 5 s, and %d users exist", n, r.b.UserCount())
-		}
-	})
-}
-
-func TestLoginWithGroupsNeedsTheClusterVersion(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		r := newRig(t)
-		r.raiseVersion(metadata.GroupACLs.Version() - 1)
-		groups, _ := acl.NewGroups()
-		_, err := r.b.ProviderIdentity(t.Context(), "ann", groups)
-		if !errors.Is(err, wire.ErrUnauthenticated) || !strings.Contains(err.Error(), metadata.NeedsUpgrade) {
-			t.Errorf("below the cluster version: %v", err)
-		}
-		_, err = r.b.ProviderIdentity(t.Context(), "ann", acl.Groups{})
-		if err != nil {
-			t.Errorf("without groups_claim: %v", err)
-		}
-		r.raiseVersion(metadata.GroupACLs.Version())
-		who, err := r.b.ProviderIdentity(t.Context(), "ann", groups)
-		if err != nil || who.Groups != groups {
-			t.Errorf("after the upgrade: %+v, %v", who, err)
 		}
 	})
 }

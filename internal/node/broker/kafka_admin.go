@@ -3,16 +3,12 @@ package broker
 import (
 	"context"
 
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // These methods commit the changes to topics that package admin, or changeAnonymously, has checked. The metadata authorizes them again.
-
-// ErrAssignmentNeedsUpgrade refuses a list of replicas in a cluster with older nodes.
-var ErrAssignmentNeedsUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "replica assignment %s", metadata.NeedsUpgrade)
 
 // CreateTopic creates a topic by its Kafka name.
 func (a *Access) CreateTopic(ctx context.Context, body metadata.CreateKafkaTopic) error {
@@ -22,9 +18,6 @@ func (a *Access) CreateTopic(ctx context.Context, body metadata.CreateKafkaTopic
 // AutoCreateTopic creates a topic on first use. It fails with [wire.ErrTopicNameAlreadyExists] for the former name of a topic, even if this
 // node has not applied the rename.
 func (a *Access) AutoCreateTopic(ctx context.Context, body metadata.CreateKafkaTopic) error {
-	if !a.Catalog.Supports(metadata.GuardedRenames) {
-		return a.CreateTopic(ctx, body)
-	}
 	return a.createTopic(ctx, metadata.OpAutoCreateKafkaTopic, body)
 }
 
@@ -49,9 +42,6 @@ func (a *Access) DeleteTopic(ctx context.Context, t *metadata.Topic) error {
 
 // GrowTopic adds partitions to a topic until it has total. Optionally, replicas lists the nodes of each new one.
 func (a *Access) GrowTopic(ctx context.Context, t *metadata.Topic, total uint32, replicas ...[]uint8) error {
-	if len(replicas) > 0 && !a.Catalog.Supports(metadata.AssignedReplicas) {
-		return ErrAssignmentNeedsUpgrade
-	}
 	body := &metadata.GrowKafkaTopic{KafkaTarget: a.target(t), Partitions: total, Replicas: replicas}
 	return a.commitAs(ctx, metadata.OpGrowKafkaTopic, body.Append(nil),
 		&wire.CreatePartitions{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), PartitionsCount: total - uint32(len(t.Partitions))})

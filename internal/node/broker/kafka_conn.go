@@ -31,15 +31,14 @@ func (k *KafkaConn) Close() { k.c.Close() }
 // A new cluster raises its version about a second after it has a leader. A Kafka login cannot answer "try again", and clients take a closed
 // connection for a wrong configuration, so the login waits.
 const (
-	kafkaVersionWait  = 5 * time.Second
-	kafkaVersionPause = 20 * time.Millisecond
+	kafkaStartWait  = 5 * time.Second
+	kafkaStartPause = 20 * time.Millisecond
 )
 
-// awaitVersion fails if the cluster does not form in time, or some of its nodes run a release without Kafka support.
-func (c *Conn) awaitVersion() error {
-	ready := func(cat *metadata.Catalog) bool { return cat.Bootstrapped() && cat.Supports(metadata.KafkaTopics) }
-	for end := time.Now().Add(kafkaVersionWait); !ready(c.b.cfg.Metadata.Catalog()); {
-		if time.Now().After(end) || !clock.Sleep(c.auth.ctx, kafkaVersionPause) {
+// awaitService fails if the cluster does not form in time.
+func (c *Conn) awaitService() error {
+	for end := time.Now().Add(kafkaStartWait); !c.b.cfg.Metadata.Catalog().InService(); {
+		if time.Now().After(end) || !clock.Sleep(c.auth.ctx, kafkaStartPause) {
 			return wire.ErrTransientNotAccepted
 		}
 	}

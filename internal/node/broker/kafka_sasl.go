@@ -25,10 +25,10 @@ func (k *KafkaConn) Login(name, secret string) error {
 
 // beginLogin precedes every check of a Kafka client's credentials.
 func (k *KafkaConn) beginLogin() error {
-	if err := k.c.awaitVersion(); err != nil {
+	if err := k.c.awaitService(); err != nil {
 		return err
 	}
-	k.synced = k.c.b.cfg.Store.AwaitFirstSync(k.c.auth.ctx, kafkaVersionWait)
+	k.synced = k.c.b.cfg.Store.AwaitFirstSync(k.c.auth.ctx, kafkaStartWait)
 	return nil
 }
 
@@ -178,18 +178,12 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 	return k.completeLogin(mechanismOAuthBearer, renewed.login)
 }
 
-// ErrPasswordKept refuses a change of SCRAM credentials after which the user's old password would still work.
-var ErrPasswordKept = errors.New(`the old password would stay valid until all nodes are upgraded: use "whippet user password"`)
-
 // ErrOwnCredential refuses a credential with which a user could log in after its provider has ended its access, and without its groups.
 var ErrOwnCredential = errors.New("a user who has logged in through an identity provider cannot give itself a SCRAM credential")
 
 // AlterScram changes the SCRAM credentials of a user, all or none. The caller has checked the permission.
 func (a *Access) AlterScram(ctx context.Context, user string, changes []metadata.ScramChange) error {
 	body := &metadata.AlterScram{Actor: a.Actor(), User: user, Changes: changes}
-	if body.KeepsOldPassword(a.Catalog) {
-		return ErrPasswordKept
-	}
 	if a.bound.login.FromProvider && user == a.UserName() {
 		return ErrOwnCredential
 	}

@@ -12,7 +12,7 @@ import (
 // credentials are checked and the session stays as it is.
 func (c *Conn) Login(client wire.U128, pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) (*wire.LoginReply, error) {
 	cat := c.b.cfg.Metadata.Catalog()
-	if !cat.Bootstrapped() || !c.b.Standing().Current() { // it would never learn of the session
+	if !cat.InService() || !c.b.Standing().Current() { // it would never learn of the session
 		return nil, wire.ErrTransientNotAccepted
 	}
 	if c.peer.Switched != nil {

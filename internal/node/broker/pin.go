@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/node/store"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -18,9 +17,6 @@ func (c *Conn) Pinned(pins wire.Pins, f func() error) error {
 	if c.b.cfg.Metadata.Catalog().CheckPins(pins) != nil { // they may come from a node that is ahead of this one
 		if !c.syncForPins() {
 			return wire.ErrTransientNotAccepted
-		}
-		if !c.b.cfg.Metadata.Catalog().Supports(metadata.PinnedRequests) {
-			return wire.ErrStalePin // this cluster has issued none, and older nodes must not receive any
 		}
 	}
 	c.pins = pins
@@ -49,7 +45,7 @@ func (b *binding) withPins(pins wire.Pins) *binding {
 func (b *Broker) PinIssuer() func(wire.Object) wire.Pins {
 	cat := b.cfg.Metadata.Catalog()
 	return func(o wire.Object) wire.Pins {
-		if pin := cat.Pin(0, o); pin != "" || !cat.Supports(metadata.PinnedRequests) {
+		if pin := cat.Pin(0, o); pin != "" {
 			return pin
 		}
 		return "\x00"

@@ -54,9 +54,9 @@ func (b *Broker) registerCommands() {
 		Command{Run: Handle(acknowledgeMessages), Authorize: ByHandler, Explain: ExplainQueueError, Refusal: refuseDeliveries, mode: unlimited},
 
 		// Transactors
-		Command{Run: Handle(initTransactor), Feature: metadata.Transactions, Authorize: ByHandler},
-		Command{Run: Handle(commitTransaction), Feature: metadata.Transactions, Authorize: ByHandler},
-		Command{Run: Handle(resolveTransaction), Feature: metadata.Transactions, Authorize: ByHandler},
+		Command{Run: Handle(initTransactor), Authorize: ByHandler},
+		Command{Run: Handle(commitTransaction), Authorize: ByHandler},
+		Command{Run: Handle(resolveTransaction), Authorize: ByHandler},
 	)
 }
 

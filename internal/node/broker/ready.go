@@ -239,7 +239,7 @@ func (b *Broker) MetadataCondition() Condition {
 		return Stalled
 	case g.Leadership().Leader == 0:
 		return Leaderless
-	case !cat.Bootstrapped():
+	case !cat.InService():
 		return Starting
 	case !b.recorded(cat), b.Standing().LeftBehind():
 		return Lagging

@@ -26,7 +26,6 @@ const (
 // refusals slows down password guessing. A correct login never waits, so addresses can share a table slot without harm.
 type refusals struct {
 	lines   *loglimit.Limit
-	early   *loglimit.Limit // logins that need a newer cluster version, which clients retry several times per second
 	seed    maphash.Seed
 	started time.Time
 	count   atomic.Uint64
@@ -39,9 +38,7 @@ type refusals struct {
 }
 
 func newRefusals() *refusals {
-	return &refusals{
-		lines: loglimit.New(refusalLines, time.Minute), early: loglimit.New(1, time.Minute), seed: maphash.MakeSeed(), started: time.Now(),
-	}
+	return &refusals{lines: loglimit.New(refusalLines, time.Minute), seed: maphash.MakeSeed(), started: time.Now()}
 }
 
 // delay counts a failure and returns the delay for its reply.

@@ -112,6 +112,7 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	cfg.Store, cfg.Router = r.parts, r.router
 	var stop func()
 	r.b, stop = StartWithAdmin(r.host, retention, cfg)
+	r.raiseVersion(metadata.Oldest)
 	done := make(chan metadata.Result, 1)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 	bootstrap := &metadata.Command{

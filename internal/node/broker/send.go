@@ -42,13 +42,13 @@ func (c *Conn) Send(m *wire.SendMessages, memory record.Memory, number uint64, t
 		code = refused
 	}
 	if code == 0 {
-		code = c.b.checkMessages(c.ctx, m.Batch, cat.Compacts(topic))
+		code = c.b.checkMessages(c.ctx, m.Batch, topic.Compacted())
 	}
 	if code == 0 && c.peer.Switched != nil {
 		code = c.b.checkKafkaLimits(c.ctx, topic, m.Batch)
 	}
 	if code == 0 {
-		op.Batch, code = compressSend(c, m.Batch, cat.Compression(topic))
+		op.Batch, code = compressSend(c, m.Batch, topic.SendCodec())
 	}
 	if code != 0 {
 		c.chargeRefusedSend(bound.user, code, len(m.Batch))

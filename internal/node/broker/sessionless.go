@@ -16,7 +16,7 @@ import (
 // it is, and may be busy with a call.
 func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) (Identity, error) {
 	cat := c.b.cfg.Metadata.Catalog()
-	if !cat.Bootstrapped() {
+	if !cat.InService() {
 		return Identity{}, wire.ErrTransientNotAccepted
 	}
 	who, err := c.auth.authenticate(cat, pw, token)
@@ -30,7 +30,7 @@ func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWit
 
 // AuthenticateAs is Authenticate for a secret that is the password or an access token of the named user, as in SASL PLAIN.
 func (c *Conn) AuthenticateAs(name, secret string) (Identity, error) {
-	if !c.b.cfg.Metadata.Catalog().Bootstrapped() {
+	if !c.b.cfg.Metadata.Catalog().InService() {
 		return Identity{}, wire.ErrTransientNotAccepted
 	}
 	who, mechanism, err := c.auth.authenticateAs(name, secret)
@@ -150,7 +150,7 @@ func (b *Broker) UserCount() int { return b.cfg.Metadata.Catalog().UserCount() }
 // restart. It is nil as long as there are no users.
 func (b *Broker) TokenKey(purpose string) []byte {
 	cat := b.cfg.Metadata.Catalog()
-	if !cat.Bootstrapped() {
+	if !cat.InService() {
 		return nil // the cluster's key does not exist yet, so the derived key would be predictable
 	}
 	key, err := hkdf.Expand(sha256.New, cat.TicketKey()[:], purpose, 64)

@@ -148,9 +148,6 @@ func (c *Conn) changeAnonymously(bound admitted, q wire.Request, to Answer) erro
 	if err != nil {
 		return err
 	}
-	if !a.Catalog.Supports(metadata.KafkaAdmin) {
-		return wire.ErrFeatureUnavailable
-	}
 	var t *metadata.Topic
 	switch q := q.(type) {
 	case *wire.DeleteTopic:

@@ -60,7 +60,7 @@ func (a caller) planTransaction(t transaction.Transactor, q *wire.CommitTransact
 }
 
 func (a caller) planSend(plan *transactionPlan, t transaction.Transactor, s *wire.TransactionSend) error {
-	c, cat := a.c, a.cat
+	c := a.c
 	topic, err := a.topic(metadata.ActionSend, s.Stream, s.Topic)
 	if err != nil {
 		return err
@@ -86,9 +86,9 @@ func (a caller) planSend(plan *transactionPlan, t transaction.Transactor, s *wir
 		}
 	}
 	plan.received = append(plan.received, receivedBatch{part, batch.Count(), len(batch)})
-	code := c.b.checkMessages(c.ctx, batch, cat.Compacts(topic))
+	code := c.b.checkMessages(c.ctx, batch, topic.Compacted())
 	if code == 0 {
-		batch, code = compressSend(c, batch, cat.Compression(topic))
+		batch, code = compressSend(c, batch, topic.SendCodec())
 	}
 	if code != 0 {
 		return code

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -63,7 +62,7 @@ func (c *Conn) checkLink(client wire.U128, node uint64) {
 		c.linkChecks.byNode[node] = &linkCheck{at: now}
 		return
 	}
-	if now.Sub(check.at) < linkCheckInterval || !c.b.cfg.Metadata.Catalog().Supports(metadata.AttachedLinks) {
+	if now.Sub(check.at) < linkCheckInterval {
 		return
 	}
 	check.at = now

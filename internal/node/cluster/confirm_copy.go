@@ -15,7 +15,7 @@ import (
 const confirmLimit = 5 * time.Second
 
 // confirmCopy reports whether the metadata has a leader and a quorum without this node, whose log is unreadable. That leader has every
-// committed entry. It uses exchanges, because the links start only after the metadata. A peer of an older release confirms nothing.
+// committed entry. It uses exchanges, because the links start only after the metadata.
 func (m *Membership) confirmCopy(ctx context.Context) bool {
 	t := m.table.Load()
 	if voters := t.Metadata.Members; len(voters) == 2 && slices.Contains(voters, m.local.Self.ID) {

@@ -126,7 +126,6 @@ func (d *Discovery) attempt(ctx context.Context) (*nodedir.Membership, error) {
 	for _, a := range answers {
 		switch r, refused := errors.AsType[*joinRefusal](a.err); {
 		case a.err != nil:
-			unseeded = unseeded || errors.Is(a.err, errOldRelease)
 			if failure == nil || refused && r.Fatal {
 				failure = a.err
 			}
@@ -147,7 +146,7 @@ func (d *Discovery) attempt(ctx context.Context) (*nodedir.Membership, error) {
 	case unseeded && d.MayFound && len(d.Founders) > 1:
 		return nil, nil // the cluster is being founded or upgraded, and its nodes are still those of cluster.nodes
 	case unseeded:
-		return nil, cmp.Or(failure, errors.New("the cluster accepts new nodes once all its nodes are upgraded and connected"))
+		return nil, cmp.Or(failure, errors.New("the cluster accepts new nodes once all its founders have connected"))
 	case d.MayFound:
 		return nil, failure
 	}

@@ -24,11 +24,10 @@ type announcement struct {
 	Token       [16]byte `json:"token"`
 	ClusterName string   `json:"cluster_name"`
 	// Table is the encoded node table; empty if it is not seeded yet.
-	Table  []byte   `json:"table,omitempty"`
-	Sender location `json:"sender"`
-	// Settings are missing before metadata.AnnouncedSettings.
+	Table    []byte    `json:"table,omitempty"`
+	Sender   location  `json:"sender"`
 	Settings []Setting `json:"settings,omitempty"`
-	// ReplicaLimits are keyed by node ID. Releases before 0.6.0 send none.
+	// ReplicaLimits are keyed by node ID.
 	ReplicaLimits map[uint64]replicaLimit `json:"replica_limits,omitempty"`
 	// Store is sent to a node without a cluster if a topic is tiered.
 	Store *tier.Identity `json:"store,omitempty"`
@@ -107,9 +106,6 @@ type exchanger interface {
 	Exchange(ctx context.Context, address string, request []byte) ([]byte, error)
 }
 
-// errOldRelease reports a node that refuses exchanges because it does not know them.
-var errOldRelease = errors.New("it runs an older release: upgrade all nodes before adding one")
-
 // announce makes an exchange with the node at a peer or client address. Its errors tell the operator what to do.
 func announce(ctx context.Context, t exchanger, address string, request *announcement) (*announcement, error) {
 	b, err := t.Exchange(ctx, address, request.encode())
@@ -136,14 +132,12 @@ func explainExchange(err error) error {
 		switch r.Reason {
 		case transport.ReasonProof, transport.ReasonVersion:
 			return &joinRefusal{Reason: r.Text, Fatal: true}
-		case transport.ReasonCluster:
-			return errOldRelease
 		case transport.ReasonClientPort:
 			return errors.New("it is a standalone node: restart it with cluster.enabled = true and the cluster's secret")
 		}
 		err = errors.New("the port uses another protocol")
 	}
-	return fmt.Errorf("%w; expected the TCP address of an upgraded node or, with TLS, its peer address (cluster.address or "+
+	return fmt.Errorf("%w; expected the TCP address of a node or, with TLS, its peer address (cluster.address or "+
 		"ports.tcp_replica) and the same cluster.tls settings", err)
 }
 

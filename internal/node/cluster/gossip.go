@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"sync"
 	"time"
-
-	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // A node exchanges node tables with each peer that does not answer on its links. That is how a node learns of peers that joined while it
@@ -55,7 +53,7 @@ func (m *Membership) gossip(ctx context.Context) {
 			}
 			hello, _ := t.Known(p.NodeID)
 			run, _ := compared.Load(p.NodeID)
-			if run != hello.Run && metadata.AnnouncedSettings.SupportedBy(hello.Newest) && m.mesh.Node(p.NodeID).Responds() {
+			if run != hello.Run && m.mesh.Node(p.NodeID).Responds() {
 				once("settings of "+p.Address, func() {
 					if m.readSettings(ctx, p.Name, p.Address) {
 						compared.Store(p.NodeID, hello.Run)

@@ -21,8 +21,8 @@ func TestIdleBalancerVisitsFewGroups(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	commit(metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: metadata.Oldest}).Append(nil))
 	commit(metadata.OpBootstrap, (&metadata.Bootstrap{Username: "iggy"}).Append(nil))
-	commit(metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: metadata.Elastic.Version()}).Append(nil))
 	const groups, looks = 10_000, 30
 	for i := range groups / 1000 {
 		topic := metadata.KafkaTopic{Name: fmt.Sprint("t", i)}

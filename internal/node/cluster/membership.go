@@ -181,10 +181,10 @@ func (m *Membership) updateCatalog(ctx context.Context, cat *metadata.Catalog) (
 	defer cancel()
 	t, self := cat.NodeTable(), &m.local.Self
 	switch n := t.Node(self.ID); {
-	case !cat.Supports(metadata.Elastic) || !cat.Bootstrapped() && !t.Seeded():
+	case !cat.InService() && !t.Seeded():
 		return true
 	case !t.Seeded():
-		return m.leads() && m.Seed(ctx) == nil
+		return m.leads() && m.mesh.Version() != 0 && m.Seed(ctx) == nil
 	case n == nil || n.Joined != self.Joined || n.Zone == self.Zone && n.Endpoints.Equal(&self.Endpoints):
 		return true
 	}
@@ -192,7 +192,8 @@ func (m *Membership) updateCatalog(ctx context.Context, cat *metadata.Catalog) (
 	return m.meta.Commit(ctx, metadata.OpUpdateNode, update.Append(nil)) == nil
 }
 
-// Seed commits the founders as the node table, unless there is one. The cluster version must be metadata.Elastic or newer.
+// Seed commits the founders as the node table, unless there is one. All must be connected: one that came later would be
+// taken for a replacement.
 func (m *Membership) Seed(ctx context.Context) error {
 	return m.meta.Commit(ctx, metadata.OpSeedNodes, (&metadata.SeedNodes{Nodes: m.founders()}).Append(nil))
 }

@@ -22,16 +22,15 @@ const missedLeaderTicks = 20
 
 // MonitorConfig configures a Monitor. All fields are required.
 type MonitorConfig struct {
-	Mesh    *Mesh
-	Host    *replica.Host
-	Disk    *vfs.OpWatch
-	Probe   func() error  // uses the disk
-	Enabled func() bool   // all nodes understand reports
-	Hung    func()        // is called at every tick while the disk hangs, and must not block
-	Ticked  func()        // is called at every tick, and must not block
-	Leader  func() uint64 // of the metadata, as this node knows it; 0 = none
-	Tick    time.Duration
-	Logger  *slog.Logger
+	Mesh   *Mesh
+	Host   *replica.Host
+	Disk   *vfs.OpWatch
+	Probe  func() error  // uses the disk
+	Hung   func()        // is called at every tick while the disk hangs, and must not block
+	Ticked func()        // is called at every tick, and must not block
+	Leader func() uint64 // of the metadata, as this node knows it; 0 = none
+	Tick   time.Duration
+	Logger *slog.Logger
 
 	AddressCache time.Duration // cluster.address_cache_time
 	// Started is when the node began to listen at its address, which can be long before it has joined its cluster.
@@ -201,9 +200,8 @@ func (m *Monitor) sample() health.Sample {
 }
 
 func (m *Monitor) report(own health.Report) {
-	if m.reported, m.unsent = own, 0; !m.cfg.Enabled() {
-		return
-	}
+	m.reported = own
+	m.unsent = 0
 	for _, node := range m.cfg.Mesh.Others() {
 		report := own
 		if slices.Contains(m.silent, node) {

@@ -26,7 +26,7 @@ const (
 	// leads now, its commit the term.
 	CodeTransfer wire.Code = 9101
 	// CodeGroups asks for the partitions' groups that a node leads; the payload
-	// is a list of GroupReport. From cluster version 9 a body of stream u32 and topic u32 limits it to that topic.
+	// is a list of GroupReport. A body of stream u32 and topic u32 limits it to that topic.
 	CodeGroups wire.Code = 9102
 	// CodeApplied asks for an answer once the node has applied the metadata up to the request's position.
 	CodeApplied wire.Code = 9103
@@ -34,7 +34,7 @@ const (
 	CodeFlush wire.Code = 9104
 	// CodeMetrics requests a node's metrics; the payload is a wire.NodeFigures.
 	CodeMetrics wire.Code = 9105
-	// CodeTraffic is CodeMetrics with only the message counters and send latencies set. It exists from cluster version 9.
+	// CodeTraffic is CodeMetrics with only the message counters and send latencies set.
 	CodeTraffic wire.Code = 9109
 	// CodeCondition asks whether a node is ready, or what keeps it from that; the payload is the text.
 	CodeCondition wire.Code = 9106
@@ -42,13 +42,12 @@ const (
 	CodeLeases wire.Code = 9107
 	// CodeHasLink asks whether the session of the request's client has a connection to the node; status 0 means that it has.
 	CodeHasLink wire.Code = 9108
-	// CodeFindings has a node run its health checks, and CodeOutOfSync tells which replicas a node knows to be out of sync. Both exist from
-	// cluster version 12.
+	// CodeFindings has a node run its health checks, and CodeOutOfSync tells which replicas a node knows to be out of sync. Both exist.
 	CodeFindings  wire.Code = 9110
 	CodeOutOfSync wire.Code = 9111
 	// CodeGroupTrend requests the recent progress of a consumer group. It exists from release 0.5.0.
 	CodeGroupTrend wire.Code = 9112
-	// CodeShutdownState asks how long a node has been running, and whether it is about to stop. It exists from cluster version 14.
+	// CodeShutdownState asks how long a node has been running, and whether it is about to stop.
 	CodeShutdownState wire.Code = 9113
 	// CodeNextRecord asks a primary which record a consumer at an offset receives next. It exists from release 0.7.0.
 	CodeNextRecord wire.Code = 9117
@@ -56,16 +55,16 @@ const (
 	CodeRestoreOffset wire.Code = 9120
 	// CodeKafkaGroup has a coordinator's leader run a client's command on a Kafka group. Body: the command's code u32 and its body.
 	CodeKafkaGroup wire.Code = 9121
-	// CodeLogBounds asks a primary for a store.LogBounds; body: the timestamp i64. It and the next two exist from cluster version 11.
+	// CodeLogBounds asks a primary for a store.LogBounds; body: the timestamp i64.
 	CodeLogBounds wire.Code = 9122
 	// CodeKafkaGroupCount asks a coordinator for the number of its groups, u32.
 	CodeKafkaGroupCount wire.Code = 9123
 	// CodeConnections requests a node's client connections; the payload is a wire.Connections.
 	CodeConnections wire.Code = 9124
-	// CodeCoordinatorLog asks whether a node's replica of a coordinator has a usable log, u8. It exists from cluster version 11.
+	// CodeCoordinatorLog asks whether a node's replica of a coordinator has a usable log, u8.
 	CodeCoordinatorLog wire.Code = 9125
 
-	// The following serve nodes that have no replica, from cluster version 10.
+	// The following serve nodes that have no replica.
 
 	// CodeLeaders tells which groups a node has begun or ceased to lead.
 	CodeLeaders wire.Code = 9130
@@ -80,7 +79,7 @@ const (
 	// CodeBacklog locates and measures what a consumer could read.
 	CodeBacklog wire.Code = 9135
 	// CodeMoves asks for the moves of the groups that a node leads. The payload is a sequence of group u64, bytes left u64, stalled u8,
-	// length u8 and the name of the step. It is sent only while a group is moving, and so not before cluster version 10.
+	// length u8 and the name of the step. It is sent only while a group is moving.
 	CodeMoves wire.Code = 9140
 	// CodeLeave tells a drained node to stop forwarding sends. It is answered when none is in flight.
 	CodeLeave wire.Code = 9141
@@ -90,10 +89,10 @@ const (
 	// CodeNodeDetails requests a node's configuration and disk use; the payload is a wire.NodeDetails.
 	CodeNodeDetails wire.Code = 9151
 
-	// CodeQuorum asks the metadata leader for a store.QuorumStatus as JSON, from cluster version 12.
+	// CodeQuorum asks the metadata leader for a store.QuorumStatus as JSON.
 	CodeQuorum wire.Code = 9126
 
-	// The following carry transactions, from cluster version 11. Packages transaction and admin have their formats.
+	// The following carry transactions. Packages transaction and admin have their formats.
 
 	// CodeGrant asks a transaction's coordinator for a grant.
 	CodeGrant wire.Code = 9160
@@ -112,22 +111,22 @@ const (
 	CodeListTransactions    wire.Code = 9167
 	CodeDescribeTransaction wire.Code = 9168
 	CodeAbortTransaction    wire.Code = 9169
-	// CodeDeleteTransactionalID is another such call, from cluster version 12.
+	// CodeDeleteTransactionalID is another such call.
 	CodeDeleteTransactionalID wire.Code = 9171
 
 	// CodeClock asks for the node's wall clock: the timestamp of the reply.
 	CodeClock wire.Code = 9170
 
-	// CodeSurveyLog asks what is left of a group's log on the node, from cluster version 12.
+	// CodeSurveyLog asks what is left of a group's log on the node.
 	CodeSurveyLog wire.Code = 9172
 
-	// CodeClaimSpace asks a node for the disk space of a compaction pass, from cluster version 12.
+	// CodeClaimSpace asks a node for the disk space of a compaction pass.
 	CodeClaimSpace wire.Code = 9145
 
 	// CodeScrub asks a node for the state of its scrub, and may begin a pass.
 	CodeScrub wire.Code = 9174
 
-	// The following serve tiered storage, from cluster version 11.
+	// The following serve tiered storage.
 
 	// CodeCheckStore has a node read a marker in its object store.
 	CodeCheckStore wire.Code = 9176
@@ -137,7 +136,7 @@ const (
 	CodeClaimStore wire.Code = 9178
 	// CodeStoreStatus asks the metadata leader for the state of the store.
 	CodeStoreStatus wire.Code = 9179
-	// CodeProbeStore has a node write and read an object. It and the next seven exist from cluster version 12.
+	// CodeProbeStore has a node write and read an object.
 	CodeProbeStore wire.Code = 9154
 	// CodeRelayGet and CodeRelayPut have a node use the store for one that cannot. CodeRelayBody fetches the content of such a put.
 	CodeRelayGet  wire.Code = 9155
@@ -151,7 +150,7 @@ const (
 	CodeFindSegment  wire.Code = 9152
 	CodeCommitGiveUp wire.Code = 9153
 
-	// The following serve queues, from cluster version 11.
+	// The following serve queues.
 
 	// CodeAcquire locks messages in the partitions that a node leads.
 	CodeAcquire wire.Code = 9180
@@ -159,13 +158,13 @@ const (
 	CodeAcknowledge wire.Code = 9181
 	// CodeWatchQueue is answered when a queue may have messages on a node.
 	CodeWatchQueue wire.Code = 9182
-	// CodeHoldsIsolated asks whether a share consumer holds an isolated message on a node, from cluster version 12.
+	// CodeHoldsIsolated asks whether a share consumer holds an isolated message on a node.
 	CodeHoldsIsolated wire.Code = 9183
 
 	// CodeDurability has a node wait until a topic's durability is in effect in its replicas, from cluster version 16.
 	CodeDurability wire.Code = 9185
 
-	// The following serve mirrors, from cluster version 11.
+	// The following serve mirrors.
 
 	// CodeCheckSource has a node read a profile and log in to the source.
 	CodeCheckSource wire.Code = 9190
@@ -198,13 +197,13 @@ type Request struct {
 	Position                 uint64 // of the metadata, which has to be applied first
 	Stream, Topic, Partition uint32
 	Group                    replica.GroupID
-	// OwnerGeneration is that of a group member's request, or 0. Only clients that need cluster version 9 name one.
+	// OwnerGeneration is that of a group member's request, or 0.
 	OwnerGeneration uint64
-	// Address is the client's, if the asked node authorizes the request. It is zero before cluster version 11.
+	// Address is the client's, if the asked node authorizes the request.
 	Address netip.Addr
-	// Groups are the client's, like Address. They are zero before cluster version 15.
+	// Groups are the client's, like Address.
 	Groups acl.Groups
-	// Pins are those of the client's request. There are none before cluster version 12.
+	// Pins are those of the client's request.
 	Pins wire.Pins
 	// Body and what follows it must not change until the call has ended.
 	Body []byte

@@ -34,8 +34,8 @@ func newRig(t *testing.T, nodes uint8) *rig {
 	}
 	r.m = metadata.New(cfg)
 	_ = r.m.Lead(1, true)
+	r.must(Command{metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: metadata.Oldest}).Append(nil)}, nil)
 	r.must(Command{metadata.OpBootstrap, (&metadata.Bootstrap{Username: "iggy"}).Append(nil)}, nil)
-	r.must(Command{metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: metadata.Elastic.Version()}).Append(nil)}, nil)
 	return r
 }
 

@@ -90,8 +90,6 @@ func (r *Reassignment) factorObstacle(cat *metadata.Catalog, targets []metadata.
 		return "the partition has yet to reach it"
 	case slices.Min(sizes) != slices.Max(sizes):
 		return "a request for another must leave all its partitions with the same number of replicas"
-	case !cat.Supports(metadata.KafkaTools):
-		return "a reassignment cannot set another until all nodes have been upgraded"
 	}
 	return ""
 }
@@ -102,7 +100,6 @@ func reassignedTarget(cat *metadata.Catalog, view *View, ref metadata.GroupRef, 
 	if err != nil {
 		return none, err
 	}
-	ordered := cat.Supports(metadata.AssignedReplicas)
 	target := metadata.Target{Group: ref, Epoch: p.Epoch(), Voters: slices.Compact(slices.Sorted(slices.Values(replicas))), Manual: true}
 	switch {
 	case len(replicas) == 0:
@@ -111,14 +108,12 @@ func reassignedTarget(cat *metadata.Catalog, view *View, ref metadata.GroupRef, 
 	case len(target.Voters) != len(replicas):
 		err = command.Refusef(wire.ErrInvalidCommand, "a node is listed twice")
 	case slices.Equal(target.Voters, p.Target()) && replicas[0] == p.TargetPreferred() &&
-		(!ordered || p.Moving() || slices.Equal(replicas, p.Replicas())):
+		(p.Moving() || slices.Equal(replicas, p.Replicas())):
 		return none, nil
 	default:
 		target.Preferred, err = replicas[0], checkDestinations(cat, view, groupName(cat, ref), p, target.Voters)
 	}
-	if ordered {
-		target.Order = replicas
-	}
+	target.Order = replicas
 	return target, err
 }
 

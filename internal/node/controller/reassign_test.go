@@ -3,16 +3,9 @@ package controller
 import (
 	"fmt"
 	"testing"
-
-	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 type lists = map[uint32][]uint8
-
-func (r *rig) upgrade() *rig {
-	r.must(Command{metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: metadata.KafkaTools.Version()}).Append(nil)}, nil)
-	return r
-}
 
 // reassign carries out a request for the topic "t", and checks the refusal of partition 0. An empty one means that nothing is refused.
 func (r *rig) reassign(replicas lists, refusal string) {
@@ -46,8 +39,6 @@ func TestReassignmentOfAllPartitionsChangesTheFactor(t *testing.T) {
 	r := newRig(t, 4).seed()
 	r.topic("t", 2, 1)
 	raise := lists{0: {3, 1, 0}, 1: {1, 2, 3}}
-	r.reassign(raise, "until all nodes have been upgraded")
-	r.upgrade()
 	r.reassign(lists{0: {0, 1}}, "whippet topic alter-config")
 	r.reassign(lists{0: {0, 1}, 1: {0, 1, 2}}, "the same number")
 	r.reassign(lists{0: {0, 1}, 1: {0, 9}}, "the same number")
@@ -68,7 +59,7 @@ func TestReassignmentOfAllPartitionsChangesTheFactor(t *testing.T) {
 }
 
 func TestUnderReplicationDoesNotBecomeTheFactor(t *testing.T) {
-	r := newRig(t, 1).seed().upgrade()
+	r := newRig(t, 1).seed()
 	r.topic("t", 1, 0)
 	r.join(2)
 	r.reassign(lists{0: {1}}, "has yet to reach it")

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -38,7 +37,6 @@ func TestBestCopy(t *testing.T) {
 func TestRecover(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3).seed()
-	r.must(Command{metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: metadata.RecoveredGroups.Version()}).Append(nil)}, nil)
 	ref := r.topic("t", 1, 3)
 	members := r.group(ref).Members
 	last := logCopy(members[0], 5000, 10)

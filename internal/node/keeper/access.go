@@ -12,7 +12,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
@@ -53,7 +52,7 @@ func (k *Keeper) StartedWithoutAccess() bool {
 
 func (k *Keeper) canRelay() bool {
 	cat := k.cfg.Store.Catalog()
-	return k.bucket != nil && cat.ObjectStore().ID != 0 && cat.Supports(metadata.TierRepair) && len(k.cfg.Peers.Others()) > 0 &&
+	return k.bucket != nil && cat.ObjectStore().ID != 0 && len(k.cfg.Peers.Others()) > 0 &&
 		cat.UsesObjectStore()
 }
 

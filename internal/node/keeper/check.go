@@ -35,7 +35,7 @@ func (k *Keeper) Prepare(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
-	_, err := callLeader(ctx, k, &prepareCall, route.None{})
+	_, err := prepareCall.Call(ctx, k.cfg.Router, route.None{})
 	return err
 }
 

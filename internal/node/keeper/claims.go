@@ -30,7 +30,7 @@ func claimName(token uint64) string { return fmt.Sprintf(claimsPrefix+"%016x", t
 // Claim deletes the claims of other clusters, and returns their number. It also replaces a marker that has been lost. Without
 // allowEmpty it refuses an empty location: with a marker there, all objects of an unmounted volume would be reported as lost.
 func (k *Keeper) Claim(ctx context.Context, allowEmpty bool) (removed int, err error) {
-	return callLeader(ctx, k, &claimCall, allowEmpty)
+	return claimCall.Call(ctx, k.cfg.Router, allowEmpty)
 }
 
 var claimCall = route.MetadataCall[bool, int]{Code: cluster.CodeClaimStore}

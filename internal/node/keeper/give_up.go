@@ -38,8 +38,6 @@ var errNotListed = refuseGiveUp("the partition does not list this object: run `w
 func (k *Keeper) GiveUp(ctx context.Context, t *metadata.Topic, p metadata.Partition, object string, force bool) error {
 	name, valid := tier.ParseName(object[max(0, strings.LastIndex(object, tier.DataPrefix)):])
 	switch {
-	case !k.cfg.Store.Catalog().Supports(metadata.PlaceholderObjects):
-		return refuseGiveUp("giving up an object needs cluster version %d: upgrade all nodes", metadata.PlaceholderObjects.Version())
 	case k.bucket == nil:
 		return refuseGiveUp("%v", ErrNoLocation)
 	case !valid:

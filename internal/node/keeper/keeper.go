@@ -30,10 +30,8 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/node/upkeep"
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
-	"github.com/whippetmq/whippet/wire"
 )
 
 const (
@@ -180,12 +178,4 @@ func (k *Keeper) repeat(
 			clock.Sleep(ctx, interval)
 		}
 	}
-}
-
-// callLeader refuses a call that the metadata leader might not know.
-func callLeader[In, Out any](ctx context.Context, k *Keeper, c *route.MetadataCall[In, Out], request In) (out Out, err error) {
-	if !k.cfg.Store.Catalog().Supports(metadata.TieredStorage) {
-		return out, command.Refusef(wire.ErrFeatureUnavailable, "tiered storage %s", metadata.NeedsUpgrade)
-	}
-	return c.Call(ctx, k.cfg.Router, request)
 }

@@ -72,13 +72,13 @@ func (k *Keeper) reportTrims(ctx context.Context) {
 	failed := func() bool {
 		ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
 		defer cancel()
-		_, err := callLeader(ctx, k, &reportCall, objectReport{Trimmed: true})
+		_, err := reportCall.Call(ctx, k.cfg.Router, objectReport{Trimmed: true})
 		return err != nil
 	}
 	for ; ctx.Err() == nil; clock.Sleep(ctx, pointCheck) {
 		select {
 		case <-k.cfg.Store.TierTrimmed():
-			for k.cfg.Store.Catalog().Supports(metadata.ImportedObjects) && failed() && clock.Sleep(ctx, pointRetry) {
+			for failed() && clock.Sleep(ctx, pointRetry) {
 			}
 		case <-ctx.Done():
 		}
@@ -104,7 +104,7 @@ func (w *pointWriter) sampleLoop(ctx context.Context, trimmed *atomic.Bool) {
 
 func (w *pointWriter) writeIfDue(ctx context.Context) error {
 	cat := w.cfg.Store.Catalog()
-	if !cat.Supports(metadata.ImportedObjects) || w.claims.foreignCount() > 0 { // which has its own alert
+	if w.claims.foreignCount() > 0 { // which has its own alert
 		return nil
 	}
 	if w.positions.Load() == nil {

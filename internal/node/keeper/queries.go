@@ -72,9 +72,6 @@ func (k *Keeper) PartitionStatuses(ctx context.Context, keys ...store.Key) []*up
 
 // ImportObjects is [upkeep.Partition.Import] on the primary. It retries until ctx ends.
 func (k *Keeper) ImportObjects(ctx context.Context, t *metadata.Topic, mp metadata.Partition, run []byte) error {
-	if !k.cfg.Store.Catalog().Supports(metadata.ImportedObjects) {
-		return wire.ErrFeatureUnavailable
-	}
 	_, err := importQuery.One(ctx, k.cfg.Router, store.KeyOf(t, mp), run)
 	return err
 }

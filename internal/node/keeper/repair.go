@@ -11,7 +11,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -51,12 +50,12 @@ func (k *Keeper) reportLosses(ctx context.Context) {
 
 // report tells the metadata leader. If that fails, reportLosses repeats the losses.
 func (k *Keeper) report(ctx context.Context, r objectReport) {
-	if len(r.Lost)+len(r.Intact) == 0 || !k.cfg.Store.Catalog().Supports(metadata.TierRepair) {
+	if len(r.Lost)+len(r.Intact) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
 	defer cancel()
-	if _, err := callLeader(ctx, k, &reportCall, r); err != nil {
+	if _, err := reportCall.Call(ctx, k.cfg.Router, r); err != nil {
 		for _, name := range r.Lost {
 			k.bucket.Losses().Add(name)
 		}
@@ -115,7 +114,7 @@ func (k *Keeper) repairPartition(ctx context.Context, c *collector, p partition)
 	lost := c.lost.within(v)
 	localStart, err := k.localStart(ctx, p)
 	local := slices.DeleteFunc(lost, func(o tier.Object) bool { return o.Next <= localStart })
-	if err != nil || len(local) == 0 || !k.cfg.Store.Catalog().Supports(metadata.TierRepair) || c.recheck(ctx, v, local) != nil {
+	if err != nil || len(local) == 0 || c.recheck(ctx, v, local) != nil {
 		return
 	}
 	q := replaceRequest{Partition: store.KeyOf(p.topic, p.Partition)}

@@ -24,7 +24,7 @@ type Status struct {
 
 // Status asks the metadata leader. It makes no request to the store.
 func (k *Keeper) Status(ctx context.Context) (Status, error) {
-	return callLeader(ctx, k, &statusCall, route.None{})
+	return statusCall.Call(ctx, k.cfg.Router, route.None{})
 }
 
 var statusCall = route.MetadataCall[route.None, Status]{Code: cluster.CodeStoreStatus, Effect: command.Read}

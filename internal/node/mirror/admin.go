@@ -71,8 +71,6 @@ func (s *Service) Create(ctx context.Context, settings wire.MirrorSettings) erro
 	switch err = cmp.Or(validateSettings(settings), err); {
 	case err != nil:
 		return err
-	case !cat.Supports(metadata.Mirrors):
-		return command.Refusef(wire.ErrFeatureUnavailable, "mirroring %s", metadata.NeedsUpgrade)
 	case cat.Mirror(settings.Name) != nil:
 		return command.Refusef(command.ErrMirrorExists, "mirror %s already exists", settings.Name)
 	case len(cat.Mirrors()) >= metadata.MaxMirrors:

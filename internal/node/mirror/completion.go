@@ -18,7 +18,7 @@ import (
 // that no copy is about to be created.
 func (s *topicSync) complete(ctx context.Context, whole bool) error {
 	cat, m := s.mirror()
-	if m == nil || m.Completed || !cat.Supports(metadata.CompletedMirrors) || !cat.MirrorFinished(m) || !whole && s.expectsTopics(cat, m) {
+	if m == nil || m.Completed || !cat.MirrorFinished(m) || !whole && s.expectsTopics(cat, m) {
 		return nil
 	}
 	op := metadata.CompleteMirror{ID: m.ID, Topics: m.Topics, ExcludeTopics: m.ExcludeTopics}

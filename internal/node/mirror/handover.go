@@ -44,18 +44,18 @@ func (s *Service) HandOver(ctx context.Context, group string, origin coordinator
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	cat, reads := s.Store.Catalog(), origin.Added
-	repeatable, lenient := cat.Supports(metadata.RepeatedHandovers), origin.Used && !origin.FirstRead || reads.Opaque
+	lenient := origin.Used && !origin.FirstRead || reads.Opaque
 	localQueue := reads.Share && cat.Queue(group) != nil && !cat.Queue(group).IsCopy()
-	if localQueue || (reads.Share || lenient) && !repeatable {
+	if localQueue {
 		return nil
 	}
 	for _, m := range cat.Mirrors() {
 		if !m.MatchesGroup(group) || !readsMirror(ctx, cat, m, reads) {
 			continue
 		}
-		req := handoverRequest{Mirror: m.ID, Group: group, Share: reads.Share, Used: origin.Used, Lenient: lenient || m.Completed}
-		if repeatable { // otherwise the group gets no further offsets once it has a member
-			req.Topics, req.Pattern = reads.Topics, reads.Pattern
+		req := handoverRequest{
+			Mirror: m.ID, Group: group, Share: reads.Share, Used: origin.Used, Lenient: lenient || m.Completed,
+			Topics: reads.Topics, Pattern: reads.Pattern,
 		}
 		free, err := handoverCall.Call(ctx, s.Router, req)
 		if !free && (err == nil || !req.Lenient) {

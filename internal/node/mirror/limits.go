@@ -96,7 +96,7 @@ const copyAgain = "delete the local topic to copy it again, which also deletes t
 // NoteTrim records that a user has deleted records of a topic, as Kafka Streams does in its repartition topics. Otherwise a copy that
 // starts after its source would block the promotion. A failure is only logged, since the trim may be the remedy for a full disk.
 func (s *Service) NoteTrim(ctx context.Context, t *metadata.Topic) {
-	if !t.ReadOnly() || !s.Store.Catalog().Supports(metadata.TrimmedCopies) {
+	if !t.ReadOnly() {
 		return
 	}
 	if err := s.changeTopics(ctx, []*metadata.Topic{t}, func(_ *metadata.Topic, m *metadata.TopicMirror) { m.Trimmed = true }); err != nil {

@@ -56,7 +56,7 @@ func (l *link) raiseOffsets(ctx context.Context, topics []*metadata.Topic, repor
 		}
 	}
 	cat := l.Store.Catalog()
-	if len(starts) == 0 || !cat.Supports(metadata.RepeatedHandovers) {
+	if len(starts) == 0 {
 		return nil
 	}
 	var commits []coordinator.MirrorCommit

@@ -93,7 +93,7 @@ func consumerOffsetsIn(answer *kmsg.ListOffsetsResponseTopicPartition) (offsets 
 type partitionOffsets struct {
 	Partition   store.Key
 	Offsets     []store.ConsumerOffset
-	CompareOnly bool `json:",omitempty"` // needs metadata.RepeatedHandovers
+	CompareOnly bool `json:",omitempty"`
 }
 
 type consumerOffsetsReply struct {
@@ -105,9 +105,6 @@ type consumerOffsetsReply struct {
 func (l *link) offerConsumerOffsets(
 	ctx context.Context, m *metadata.Mirror, r *offsetRound, targets offsetTargets, compareOnly bool,
 ) (behind []reader, failure error) {
-	if compareOnly && !l.Store.Catalog().Supports(metadata.RepeatedHandovers) {
-		return nil, nil
-	}
 	byNode := map[uint64][]partitionOffsets{}
 	for p, target := range targets {
 		if offsets := target.consumerOffsets(m, r.consumers[p]); len(offsets) > 0 {

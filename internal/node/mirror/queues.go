@@ -27,8 +27,6 @@ const (
 	errLocalQueue   omission = "a queue that was created in this cluster has its name, or one with topics from elsewhere: delete that queue"
 	errGroupName    omission = "a consumer group in this cluster has its name: delete that group"
 	errQueueConfigs omission = "its settings are not copied: grant the profile's user DescribeConfigs on the group at the source"
-	errQueueVersion omission = "copying a queue needs cluster version 12: upgrade all nodes"
-	errDelayVersion omission = "copying a queue that allows delays needs cluster version 14: upgrade all nodes"
 )
 
 // eachQueue calls f concurrently for the share groups that have been read, and have a progress.
@@ -51,7 +49,7 @@ func (l *link) defineQueues(ctx context.Context, groups sourceGroups) {
 	ctx, cancel := context.WithTimeout(ctx, storeRoundTimeout)
 	defer cancel()
 	groups.eachQueue(func(name string, q *sourceQueue) {
-		if err := q.fitDelays(l.Store.Catalog()); err != nil {
+		if err := q.checkDelays(); err != nil {
 			q.refusal = err
 			return
 		}
@@ -66,17 +64,11 @@ func (l *link) defineQueues(ctx context.Context, groups sourceGroups) {
 	})
 }
 
-// fitDelays refuses a queue whose copy would deliver delayed records early. For any other, it drops a config that the cluster lacks.
-func (q *sourceQueue) fitDelays(cat *metadata.Catalog) error {
-	switch allowed := q.allowsDelays || q.configs[wire.QueueAllowDelays].Value == "true"; {
-	case allowed && q.configs == nil:
+// checkDelays refuses a queue whose copy would deliver delayed records early.
+func (q *sourceQueue) checkDelays() error {
+	if q.allowsDelays && q.configs == nil {
 		return errQueueConfigs
-	case cat.Supports(metadata.DelayedDelivery):
-		return nil
-	case allowed:
-		return errDelayVersion
 	}
-	delete(q.configs, wire.QueueAllowDelays)
 	return nil
 }
 
@@ -84,8 +76,6 @@ func (l *link) commitQueue(ctx context.Context, op *metadata.CopyQueue) error {
 	cat := l.Store.Catalog()
 	changes, _, err := cat.PreviewQueueChange(op, metadata.Subject{}, false)
 	switch {
-	case !cat.Supports(metadata.PortableQueues):
-		return errQueueVersion
 	case errors.Is(err, wire.ErrQueueExists):
 		return errLocalQueue
 	case err != nil:

@@ -98,7 +98,7 @@ func (s *Service) serveVerify(ctx context.Context, _ *store.Partition, step veri
 		return &wire.MirrorVerification{From: first, Next: first, End: min(position.End, remote.end), Difference: "the mirror " + why}, nil
 	}
 	_, ownPolicy := m.Configs["cleanup.policy"] // the source's policy is unknown then
-	c := comparison{local: digestQueue{read: local.read}, source: digestQueue{read: remote.read}, compacts: ownPolicy || cat.Compacts(t)}
+	c := comparison{local: digestQueue{read: local.read}, source: digestQueue{read: remote.read}, compacts: ownPolicy || t.Compacted()}
 	c.begin(max(step.From, position.Start, remote.start), min(position.End, remote.end))
 	for round, began := 0, time.Now(); !c.done() && round < verifyRounds && time.Since(began) < verifyStepTime; round++ {
 		if err := c.advance(ctx); err != nil {

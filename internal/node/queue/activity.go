@@ -8,7 +8,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -24,9 +23,6 @@ var activityQuery = route.Query[uint64, wire.QueueActivity]{
 
 // addActivity asks only for the partitions that have just reported their progress, so that an outage is not waited for twice.
 func (s *Service) addActivity(ctx context.Context, queues []Subscribed, progress [][]wire.QueuePartition) {
-	if !s.cfg.Store.Catalog().Supports(metadata.QueueActivity) {
-		return
-	}
 	var items []route.Item[uint64, wire.QueueActivity]
 	var asked []*wire.QueuePartition
 	for i, sub := range queues {

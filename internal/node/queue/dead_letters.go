@@ -48,7 +48,7 @@ func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscript
 	if err != nil {
 		return 0, err
 	}
-	if cat.Compacts(target) && slices.ContainsFunc(batches, func(b wire.Batch) bool { return !recordbatch.HasKeys(b) }) {
+	if target.Compacted() && slices.ContainsFunc(batches, func(b wire.Batch) bool { return !recordbatch.HasKeys(b) }) {
 		return 0, fmt.Errorf("the dead-letter topic %q is compacted, and a dead letter has no key", queue.Settings.DeadLetterTopic)
 	}
 	part := s.cfg.Router.Partition(store.KeyOf(target, target.Partitions[int(from.ID)%len(target.Partitions)]))

@@ -34,7 +34,7 @@ type Local struct {
 	catalog          *metadata.Catalog // that config is from
 	config           share.Config
 	allowDelays      bool
-	heldUntil        uint64 // wall time; see metadata.Catalog.DeliveriesHeldUntil
+	heldUntil        uint64 // wall time; see metadata.Topic.DeliveriesHeldUntil
 	wallOffset       int64  // the minimum offset of the wall clock from now with which a current delay was computed, in µs
 	dispatcher       *share.Dispatcher
 	now              uint64 // monotonic µs, at enter
@@ -89,10 +89,10 @@ func (q *Local) refresh() error {
 		if queue == nil {
 			return missingQueue(q.part.Key, cat, q.lease.Queue)
 		}
-		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
+		q.catalog, q.config = cat, dispatcherConfig(&queue.Settings)
 		q.allowDelays = queue.Settings.AllowDelays
 		q.config.Mirrored = topic.ReadOnly() || topic.RestorePending()
-		q.heldUntil = cat.DeliveriesHeldUntil(topic)
+		q.heldUntil = topic.DeliveriesHeldUntil()
 	}
 	bounds, ok := q.part.Machine().ShareBounds(q.lease)
 	if !ok || q.part.Deleted() || s.tasks.Context().Err() != nil {

@@ -47,12 +47,11 @@ func missingQueue(k store.Key, cat *metadata.Catalog, subscription uint64) wire.
 	return wire.ErrQueueNotFound
 }
 
-func dispatcherConfig(cat *metadata.Catalog, s *metadata.QueueSettings) share.Config {
+func dispatcherConfig(s *metadata.QueueSettings) share.Config {
 	return share.Config{
 		LockDuration: microseconds(s.LockDuration), Backoff: microseconds(s.Backoff), MaxBackoff: microseconds(s.MaxBackoff),
 		MaxLocks: uint64(s.MaxLocks), MaxDeliveries: s.MaxDeliveries, DeadLetters: s.DeadLetterTopic != "", Ordered: s.OrderByKey,
-		VolatileLocks: !cat.Supports(metadata.LoggedLocks), NoIsolation: !cat.Supports(metadata.IsolatedDeliveries),
-		Timetable: s.AllowDelays && cat.Supports(metadata.ScheduledMessages),
+		Timetable: s.AllowDelays,
 	}
 }
 
@@ -112,7 +111,7 @@ func (p localPartition) openQueue(ctx context.Context, id uint64) (*Local, error
 	if !ok {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	clk, config := p.s.cfg.Clock, dispatcherConfig(p.s.cfg.Store.Catalog(), &queue.Settings)
+	clk, config := p.s.cfg.Clock, dispatcherConfig(&queue.Settings)
 	wall := clk.Now()
 	now := microseconds(clk.Mono())
 	q := &Local{

@@ -32,16 +32,6 @@ type Export struct {
 	HasWorkers bool
 }
 
-// WithoutTimetable returns the progress for a program that predates metadata.ScheduledMessages.
-func (e Export) WithoutTimetable() ([]byte, error) {
-	progress, err := share.ParseProgress(e.Progress)
-	if err != nil {
-		return nil, err
-	}
-	progress = progress.WithoutTimetable()
-	return progress.Append(nil), nil
-}
-
 // Export returns the state of the queue.
 func (q *Local) Export() (out Export, _ error) {
 	var last Commit
@@ -90,7 +80,7 @@ type ImportResult struct {
 	Local   bool // workers have used the queue in this cluster
 }
 
-// Import needs metadata.PortableQueues. If it changes the progress, it closes q like a reset.
+// Import closes q like a reset, if it changes the progress.
 func (q *Local) Import(ctx context.Context, mode ImportMode, in Import) (result ImportResult, _ error) {
 	p := q.part
 	w := partition.ShareWrite{

@@ -7,48 +7,32 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
-type progressRequest struct {
-	subscription uint64
-	withSkipped  bool // older nodes neither send nor read it
-}
-
-// The reply of progressQuery has the format that the request selects: see progressCodec.
-var progressQuery = route.Query[progressRequest, []byte]{
-	Kind: route.QueryQueueProgress, Effect: command.Read, Primary: true, Reply: (*route.Coder).Bytes,
-	Request: func(c *route.Coder, q *progressRequest) {
-		if c.Fixed(&q.subscription); c.Optional(true) {
-			c.Fixed(&q.withSkipped)
-		}
-	},
-}
-
-func progressCodec(withSkipped bool) route.Codec[wire.QueuePartition] {
-	return func(c *route.Coder, p *wire.QueuePartition) {
+var progressQuery = route.Query[uint64, wire.QueuePartition]{
+	Kind: route.QueryQueueProgress, Effect: command.Read, Primary: true,
+	Request: func(c *route.Coder, subscription *uint64) { c.Fixed(subscription, new(true)) }, // the flag asks for the skipped counts
+	Reply: func(c *route.Coder, p *wire.QueuePartition) {
 		c.Fixed(&p.Unavailable, &p.Start, &p.End, &p.Backlog, &p.Locked, &p.Delayed, &p.Dead, &p.OldestAgeMillis, &p.Redelivered, &p.DeadLettered)
-		if withSkipped {
-			c.Fixed(&p.Skipped, &p.Trimmed)
-		}
+		c.Fixed(&p.Skipped, &p.Trimmed)
 		c.Text(&p.Problem)
-	}
+	},
 }
 
 // Progress returns the partitions of each queue, as their primaries report them.
 func (s *Service) Progress(ctx context.Context, queues ...Subscribed) [][]wire.QueuePartition {
-	var items []route.Item[progressRequest, []byte]
-	withSkipped := s.cfg.Store.Catalog().Supports(metadata.SkippedCounts)
+	var items []route.Item[uint64, wire.QueuePartition]
 	for _, sub := range queues {
-		items = append(items, progressQuery.Items(store.KeysOf(sub.Topic), progressRequest{sub.ID, withSkipped})...)
+		items = append(items, progressQuery.Items(store.KeysOf(sub.Topic), sub.ID)...)
 	}
 	progressQuery.Report(ctx, s.cfg.Router, items)
 	all := make([][]wire.QueuePartition, len(queues))
 	for i, sub := range queues {
 		for range sub.Topic.Partitions {
-			p, err := route.Decode(progressCodec(withSkipped), items[0].Out) // which is empty if the item has failed
-			p.ID, p.Unavailable = items[0].Key.ID, p.Unavailable || err != nil
+			p := items[0].Out
+			p.ID = items[0].Key.ID
+			p.Unavailable = p.Unavailable || items[0].Status != 0
 			all[i], items = append(all[i], p), items[1:]
 		}
 	}
@@ -56,18 +40,18 @@ func (s *Service) Progress(ctx context.Context, queues ...Subscribed) [][]wire.Q
 	return all
 }
 
-func (s *Service) runProgress(ctx context.Context, j *route.Job, in progressRequest) ([]byte, error) {
-	q, err := s.openQueue(ctx, j, in.subscription)
+func (s *Service) runProgress(ctx context.Context, j *route.Job, subscription uint64) (none wire.QueuePartition, _ error) {
+	q, err := s.openQueue(ctx, j, subscription)
 	if errors.Is(err, errQueueStart) {
-		return route.Encode(progressCodec(in.withSkipped), wire.QueuePartition{Unavailable: true, Problem: err.Error()}), nil
+		return wire.QueuePartition{Unavailable: true, Problem: err.Error()}, nil
 	} else if err != nil {
-		return nil, err
+		return none, err
 	}
 	p := q.Status(ctx)
 	if p.Unavailable {
-		return nil, wire.ErrTransientNotAccepted
+		return none, wire.ErrTransientNotAccepted
 	}
-	return route.Encode(progressCodec(in.withSkipped), p.QueuePartition), nil
+	return p.QueuePartition, nil
 }
 
 func (s *Service) openQueue(ctx context.Context, j *route.Job, subscription uint64) (*Local, error) {

@@ -7,16 +7,16 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// A node of release 0.3.0 takes everything after a flag and nine numbers for the problem.
-func TestQueueProgressKeepsItsEarlierFormat(t *testing.T) {
-	p := wire.QueuePartition{Start: 1, QueueCounts: wire.QueueCounts{DeadLettered: 2, Skipped: 4, Trimmed: 3}, Problem: "stuck"}
-	if got, _ := route.Decode(progressCodec(true), route.Encode(progressCodec(true), p)); got != p {
-		t.Errorf("got %+v", got)
+// Nodes of the previous release use these layouts.
+func TestQueueProgressKeepsItsFormat(t *testing.T) {
+	request := route.Encode(progressQuery.Request, 7)
+	if string(request) != "\x07\x00\x00\x00\x00\x00\x00\x00\x01" {
+		t.Errorf("the request is %x", request)
 	}
-	earlier := route.Encode(progressCodec(false), p)
-	p.Skipped, p.Trimmed = 0, 0
-	got, _ := route.Decode(progressCodec(false), earlier)
-	if got != p || earlier[65] != 2 || string(earlier[73:]) != "stuck" {
-		t.Errorf("got %+v from %x", got, earlier)
+	p := wire.QueuePartition{Start: 1, QueueCounts: wire.QueueCounts{DeadLettered: 2, Skipped: 4, Trimmed: 3}, Problem: "stuck"}
+	reply := route.Encode(progressQuery.Reply, p)
+	got, _ := route.Decode(progressQuery.Reply, reply)
+	if got != p || reply[65] != 2 || reply[73] != 4 || reply[81] != 3 || string(reply[89:]) != "stuck" {
+		t.Errorf("got %+v from %x", got, reply)
 	}
 }

@@ -53,9 +53,6 @@ func transfer[In, Out any](
 		}
 		items[i].Key, items[i].In = store.KeyOf(t, mp), requests[i]
 	}
-	if !s.cfg.Store.Catalog().Supports(metadata.PortableQueues) {
-		return nil, wire.ErrFeatureUnavailable
-	}
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
 	_ = query.Run(ctx, s.cfg.Router, items) // which ignores deleted partitions
@@ -89,9 +86,6 @@ func (s *Service) Import(
 		var requests []importRequest
 		for size := 0; size < maxImportBytes && len(requests) < len(partitions); {
 			in := imports[partitions[len(requests)]]
-			if !s.cfg.Store.Catalog().Supports(metadata.ScheduledMessages) {
-				in.Progress = in.Progress.WithoutTimetable()
-			}
 			progress := in.Progress.Append(nil)
 			requests, size = append(requests, importRequest{sub.ID, mode, in.LogStart, progress}), size+len(progress)
 		}

@@ -64,7 +64,7 @@ func (s *Service) enableTiering(ctx context.Context, root *broker.Access) error 
 
 // log describes the topic for the planning of a change.
 func (v *view) log(now time.Time) schemas.Log {
-	log := schemas.Log{TopicID: v.topicID, Now: now, Loss: v.loss(), Legacy: !v.catalog.Supports(metadata.SchemaContracts)}
+	log := schemas.Log{TopicID: v.topicID, Now: now, Loss: v.loss()}
 	if t := v.topic; t != nil {
 		created := time.UnixMicro(int64(t.CreatedAt)) // a restore or a rebuild keeps it, and the old cluster's clock may have been ahead
 		old := created.Before(v.started) || now.Sub(created).Abs() > newTopicAge
@@ -102,9 +102,6 @@ func (v *view) checkWritable() error {
 	case t == nil:
 	case len(t.Partitions) != 1:
 		return refuse("has %d partitions, and must have one: delete the others, or the topic if it has no schemas", len(t.Partitions))
-	case !v.catalog.Supports(metadata.RetainedSchemas) && t.Kafka.Deletes() &&
-		min(t.Config.MessageExpiry, t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()) != wire.Unlimited:
-		return refuse("deletes records by retention: set retention.ms and retention.bytes to -1, and remove max_topic_size")
 	case v.LogBytes() >= maxLogBytes:
 		return refuse("has reached the limit of %d MiB", maxLogBytes>>20)
 	}

@@ -127,7 +127,7 @@ func (r *Router) announceLoop() {
 		case <-retry:
 		}
 		others, changes := r.cfg.Peers.Others(), r.cfg.Store.TakeLeadershipChanges()
-		if retry = nil; len(others) == 0 || !r.supports(metadata.ProxiedRequests) {
+		if retry = nil; len(others) == 0 {
 			stale = true
 			continue
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -20,7 +19,7 @@ func (r *Router) Export(
 	}
 	if c.Part != nil {
 		err := c.Export(ctx, q, maxBytes, budget, out)
-		if err == nil || c.Part.Serves() && (!r.supports(metadata.ProxiedRequests) || !r.primaryServesInstead(c.Key, err)) {
+		if err == nil || c.Part.Serves() && !r.primaryServesInstead(c.Key, err) {
 			return plainStatus(err)
 		}
 	}
@@ -86,7 +85,7 @@ var restoreCall = PrimaryCall[restoreRequest, wire.Reply]{
 func (r *Router) Restore(
 	ctx context.Context, part *Partition, from store.Origin, m *wire.RestoreMessages, forward bool, budget *store.Budget,
 ) (wire.Reply, error) {
-	if forward && part.Follows() && r.supports(metadata.ProxiedRequests) {
+	if forward && part.Follows() {
 		return restoreCall.Call(ctx, part, restoreRequest{from, m})
 	}
 	if local := part.Local(); local != nil {

@@ -60,7 +60,7 @@ func (r *Router) CompareClocks(ctx context.Context, own *clock.Node) {
 	}
 }
 
-// readClocks asks the live peers for their time. Those of older releases answer without one. answered is true if there are no peers.
+// readClocks asks the live peers for their time. answered is true if there are no peers.
 func (r *Router) readClocks(ctx context.Context) (peers []clock.Offset, answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
 	defer cancel()
@@ -78,11 +78,8 @@ func (r *Router) readClocks(ctx context.Context) (peers []clock.Offset, answered
 			midway := (sent + r.cfg.Clock.Mono()) / 2
 			mu.Lock()
 			defer mu.Unlock()
-			switch statusOf(reply, err) {
-			case 0:
+			if statusOf(reply, err) == 0 {
 				peers, answered = append(peers, clock.OffsetOf(reply.Timestamp, midway)), true
-			case wire.ErrInvalidCommand:
-				answered = true
 			}
 		})
 	}

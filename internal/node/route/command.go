@@ -3,7 +3,6 @@ package route
 import (
 	"context"
 	"errors"
-	"net/netip"
 
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -19,7 +18,7 @@ import (
 func (r *Router) Commit(ctx context.Context, cmd *metadata.Command) (res metadata.Result) {
 	req := encodeCommand(cmd)
 	ctx = metadata.WithPins(ctx, cmd.Pins)
-	req.Address, req.Pins = r.forwardedAddress(cmd.Address), metadata.PinsOf(ctx)
+	req.Address, req.Pins = cmd.Address, metadata.PinsOf(ctx)
 	reply, code := r.retry(ctx, call{
 		group: r.cfg.Store.Metadata(), need: Leader, request: req,
 		serve: func() wire.ErrorCode {
@@ -36,14 +35,6 @@ func (r *Router) Commit(ctx context.Context, cmd *metadata.Command) (res metadat
 		return metadata.Result{Err: code, ReplyOperation: cmd.Operation}
 	}
 	return res
-}
-
-// forwardedAddress returns a client's address for a request to another node, or none if that node might not understand it.
-func (r *Router) forwardedAddress(a netip.Addr) netip.Addr {
-	if !r.supports(metadata.ACLs) {
-		return netip.Addr{}
-	}
-	return a
 }
 
 func (r *Router) commitLocally(ctx context.Context, cmd *metadata.Command) metadata.Result {
@@ -81,10 +72,10 @@ func (r *Router) serveCommand(ctx context.Context, req *cluster.Request, answer 
 			answer(rejection(meta, wire.ErrTransientNotAccepted))
 			return
 		}
-		if res.Denial != nil && req.Address.IsValid() { // an older node would take it for the reply
+		if res.Denial != nil && req.Address.IsValid() { // only a request with an address expects it
 			res.Payload = res.Denial.Append(nil)
 		}
-		if refusal, ok := errors.AsType[*wire.Refusal](res.Err); ok { // an older node ignores the payload of a status
+		if refusal, ok := errors.AsType[*wire.Refusal](res.Err); ok {
 			res.Payload = []byte(refusal.Reason)
 		}
 		answer(encodeResult(&res, meta.Leadership().Term))

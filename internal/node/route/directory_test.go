@@ -36,10 +36,9 @@ func (g *absentGroup) placement() (metadata.Partition, bool) {
 	return metadata.Partition{Members: g.members, Preferred: 2}, g.deletedAt.IsZero() || time.Now().Before(g.deletedAt)
 }
 
-func routerAt(t *testing.T, version uint16, peers *fakePeers) *Router {
+func routerWith(t *testing.T, peers *fakePeers) *Router {
 	r := New(Config{Peers: peers})
 	r.metadata = func() (none cluster.MetadataReplica) { return none }
-	r.supports = func(f metadata.Feature) bool { return f.SupportedBy(version) }
 	t.Cleanup(r.Close)
 	return r
 }
@@ -47,24 +46,22 @@ func routerAt(t *testing.T, version uint16, peers *fakePeers) *Router {
 func TestResolveWithoutReplica(t *testing.T) {
 	wait, on := Destination{Kind: Wait}, func(members ...uint8) absentGroup { return absentGroup{members: members} }
 	for name, tt := range map[string]struct {
-		group   absentGroup
-		entry   cluster.Hint
-		cursor  Cursor
-		version uint16
-		want    Destination
+		group  absentGroup
+		entry  cluster.Hint
+		cursor Cursor
+		want   Destination
 	}{
-		"directory":                 {on(1, 2), hint(2, 5), Cursor{}, 10, Destination{Remote, 2}},
-		"newer hint":                {on(1, 2), hint(2, 5), Cursor{Hint: hint(3, 6)}, 10, Destination{Remote, 3}},
-		"older hint":                {on(1, 2), hint(2, 5), Cursor{Hint: hint(3, 4)}, 10, Destination{Remote, 2}},
-		"preferred node first":      {on(1, 2), hint(0, 0), Cursor{}, 10, Destination{Remote, 3}},
-		"next after a refusal":      {on(1, 2), hint(0, 0), Cursor{refusals: 1}, 10, Destination{Remote, 2}},
-		"silent leader":             {on(1, 4), hint(5, 5), Cursor{}, 10, Destination{Remote, 2}},
-		"nobody reachable":          {on(0, 3, 4), hint(4, 5), Cursor{}, 10, wait},
-		"before the version":        {on(1, 2), hint(2, 5), Cursor{}, 9, wait},
-		"local replica that starts": {absentGroup{starting: true}, hint(2, 5), Cursor{}, 10, wait},
-		"deleted":                   {absentGroup{deletedAt: time.Unix(1, 0)}, hint(2, 5), Cursor{}, 10, Destination{Kind: Gone}},
+		"directory":                 {on(1, 2), hint(2, 5), Cursor{}, Destination{Remote, 2}},
+		"newer hint":                {on(1, 2), hint(2, 5), Cursor{Hint: hint(3, 6)}, Destination{Remote, 3}},
+		"older hint":                {on(1, 2), hint(2, 5), Cursor{Hint: hint(3, 4)}, Destination{Remote, 2}},
+		"preferred node first":      {on(1, 2), hint(0, 0), Cursor{}, Destination{Remote, 3}},
+		"next after a refusal":      {on(1, 2), hint(0, 0), Cursor{refusals: 1}, Destination{Remote, 2}},
+		"silent leader":             {on(1, 4), hint(5, 5), Cursor{}, Destination{Remote, 2}},
+		"nobody reachable":          {on(0, 3, 4), hint(4, 5), Cursor{}, wait},
+		"local replica that starts": {absentGroup{starting: true}, hint(2, 5), Cursor{}, wait},
+		"deleted":                   {absentGroup{deletedAt: time.Unix(1, 0)}, hint(2, 5), Cursor{}, Destination{Kind: Gone}},
 	} {
-		r := routerAt(t, tt.version, new(fakePeers))
+		r := routerWith(t, new(fakePeers))
 		r.directory.learn(7, tt.entry)
 		if got := r.Resolve(&tt.group, AnyVoter, &tt.cursor); got != tt.want {
 			t.Errorf("%s: %+v, want %+v", name, got, tt.want)
@@ -75,7 +72,7 @@ func TestResolveWithoutReplica(t *testing.T) {
 func TestRetryWithoutReplica(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		peers := &fakePeers{script: []result{{reply: cluster.Refusal(hint(2, 5))}, {reply: &cluster.Reply{}}, {reply: &cluster.Reply{}}}}
-		r := routerAt(t, 10, peers)
+		r := routerWith(t, peers)
 		for range 2 {
 			if _, code := r.retry(t.Context(), call{group: &absentGroup{members: []uint8{1, 2}}, request: &cluster.Request{}}); code != 0 {
 				t.Fatal(code)
@@ -86,7 +83,7 @@ func TestRetryWithoutReplica(t *testing.T) {
 		}
 		deleted := &absentGroup{members: []uint8{3}, deletedAt: time.Now().Add(time.Second)}
 		gone := call{group: deleted, request: new(cluster.Request)}
-		if _, code := routerAt(t, 10, peers).retry(t.Context(), gone); code != wire.ErrResourceNotFound {
+		if _, code := routerWith(t, peers).retry(t.Context(), gone); code != wire.ErrResourceNotFound {
 			t.Errorf("deleted during the wait: status %d", code)
 		}
 	})
@@ -108,7 +105,7 @@ func TestDirectoryAppliesAnnouncements(t *testing.T) {
 		"restarted":                   {hint(2, 5), announcement{complete: true, first: true}, hint(0, 5)},
 		"another node restarted":      {hint(3, 5), announcement{complete: true}, hint(3, 5)},
 	} {
-		r := routerAt(t, 10, new(fakePeers))
+		r := routerWith(t, new(fakePeers))
 		r.directory.learn(7, tt.old)
 		changed := r.directory.changed
 		if reply := r.serveLeaders(2, &cluster.Request{Body: tt.says.encode()}); reply.Status != 0 || r.directory.get(7) != tt.want {
@@ -118,7 +115,7 @@ func TestDirectoryAppliesAnnouncements(t *testing.T) {
 			t.Errorf("%s: waiters woken: %v; complete announcement asked for: %v", name, signaled, r.announcer.asked[2])
 		}
 	}
-	if reply := routerAt(t, 10, nil).serveLeaders(2, &cluster.Request{Body: make([]byte, 16)}); reply.Status != wire.ErrInvalidCommand {
+	if reply := routerWith(t, nil).serveLeaders(2, &cluster.Request{Body: make([]byte, 16)}); reply.Status != wire.ErrInvalidCommand {
 		t.Errorf("truncated announcement: status %d", reply.Status)
 	}
 	if got, want := changedTerms(terms{1: 1, 2: 1, 3: 1}, terms{1: 1, 2: 2, 4: 1}), (terms{2: 2, 3: 0, 4: 1}); !maps.Equal(got, want) {
@@ -127,7 +124,7 @@ func TestDirectoryAppliesAnnouncements(t *testing.T) {
 }
 
 func TestLateHintDoesNotRestoreALeaderThatHasResigned(t *testing.T) {
-	r := routerAt(t, 10, new(fakePeers))
+	r := routerWith(t, new(fakePeers))
 	announce := func(node, term uint64) {
 		a := announcement{terms: map[group.ID]uint64{7: term}}
 		r.serveLeaders(node, &cluster.Request{Body: a.encode()})
@@ -147,7 +144,7 @@ func TestLateHintDoesNotRestoreALeaderThatHasResigned(t *testing.T) {
 // The node may have lost its disk, and Kafka's metadata lists a leader as in sync.
 func TestRestartedNodeLeadsNothingUntilItSaysSo(t *testing.T) {
 	peers, g := &fakePeers{run: 1}, new(absentGroup)
-	r := routerAt(t, 10, peers)
+	r := routerWith(t, peers)
 	announce := func(term uint64) {
 		a := announcement{complete: true, terms: map[group.ID]uint64{7: term}}
 		r.serveLeaders(2, &cluster.Request{Body: a.encode()})

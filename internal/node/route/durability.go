@@ -26,7 +26,7 @@ var durabilityCall = NodeCall[durabilityRequest, durabilityReply]{Code: cluster.
 // include a majority of each partition's replicas. Every acknowledged write is then on a disk, and a replica that still caches writes
 // cannot vote after a power failure. This node's catalog must be at least as new as t.
 func (r *Router) AwaitDurability(ctx context.Context, t *metadata.Topic) error {
-	if !r.supports(metadata.DurableTopics) {
+	if !r.cfg.Store.Catalog().Supports(metadata.DurableTopics) {
 		return nil // no topic can have changed its durability
 	}
 	ctx, cancel := context.WithTimeout(ctx, switchWait+time.Second)

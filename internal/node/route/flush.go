@@ -7,7 +7,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -33,21 +32,8 @@ var flushCall = NodeCall[flushRequest, None]{
 
 // Flush returns when everything that was acknowledged in a partition before the call is on the disks of a quorum of its voters.
 func (r *Router) Flush(ctx context.Context, part *Partition) error {
-	if r.supports(metadata.ProxiedRequests) {
-		_, err := flushQuorumCall.Call(ctx, part, None{})
-		return err
-	}
-	reply, err := r.forward(ctx, part, command.Read, store.ReadIndexRequest(part.GroupID())) // every node is a voter
-	switch local := part.Local(); {
-	case err != nil:
-		return err
-	case local == nil || !local.Running():
-		return wire.ErrTransientNotAccepted
-	case reply != nil:
-		return r.flushQuorum(ctx, local, reply.Commit)
-	default:
-		return r.FlushAsPrimary(ctx, local)
-	}
+	_, err := flushQuorumCall.Call(ctx, part, None{})
+	return err
 }
 
 // FlushAsPrimary is Flush for a partition that this node leads.
@@ -79,10 +65,7 @@ func (r *Router) flushQuorum(ctx context.Context, part *store.Partition, index u
 			return nil
 		}
 	}
-	switch failure {
-	case wire.ErrInvalidCommand:
-		return wire.ErrFeatureUnavailable // the other nodes run an older release
-	case wire.ErrCannotSyncFile:
+	if failure == wire.ErrCannotSyncFile {
 		return failure
 	}
 	return wire.ErrTransientNotAccepted

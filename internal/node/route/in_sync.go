@@ -11,7 +11,6 @@ import (
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -25,7 +24,7 @@ const (
 )
 
 // InSync is the measure of a replica's health: its node is up, its disk can write, and it has kept up with the group's leader, which is 0
-// if there is none. It asks no other node. Before [metadata.ReplicaHealth] only the leader's node knows of a lag.
+// if there is none. It asks no other node.
 func (r *Router) InSync(id group.ID, leader, node uint64) bool {
 	s, follower := r.cfg.Store, store.Location{Group: id, Node: node}
 	switch {
@@ -102,9 +101,7 @@ func (r *Router) outOfSyncLoop() {
 				body = append(le.AppendUint64(body, uint64(l.Group)), uint8(l.Node-1))
 			}
 		}
-		if r.supports(metadata.ReplicaHealth) {
-			r.sendOutOfSync(body, sentAt)
-		}
+		r.sendOutOfSync(body, sentAt)
 		if retry = nil; len(body) > 0 {
 			retry = time.After(announceRetry)
 		}

@@ -35,7 +35,6 @@ var groupCommandCall = CoordinatorCall[groupCommand, []byte]{
 
 // RunGroupCommand has the leader run a user's command on a Kafka group, and decodes the result into reply unless that is nil.
 func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request, reply wire.Reply) error {
-	who.Address = c.r.forwardedAddress(who.Address)
 	payload, err := groupCommandCall.Call(ctx, c, groupCommand{who, q.Code(), q})
 	if err != nil || reply == nil {
 		return err
@@ -53,7 +52,7 @@ var groupCountCall = NodeCall[group.ID, uint32]{
 }
 
 // KafkaGroupCount returns the number of Kafka groups. As in [Router.AwaitStats], the last known count stands for a coordinator of which no
-// replica answers; without one it fails. During an upgrade such a coordinator is omitted, since older nodes cannot count.
+// replica answers; without one it fails.
 func (r *Router) KafkaGroupCount(ctx context.Context) (total uint32, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, store.StartWait)
 	defer cancel()
@@ -68,11 +67,11 @@ func (r *Router) KafkaGroupCount(ctx context.Context) (total uint32, _ error) {
 	}
 	wg.Wait()
 	for _, mp := range coordinators {
-		if count, known := r.groupCounts.Load(mp.ID); known {
-			total += count.(uint32)
-		} else if r.supports(metadata.WholeKafkaGroups) {
+		count, known := r.groupCounts.Load(mp.ID)
+		if !known {
 			return 0, wire.ErrTransientNotAccepted
 		}
+		total += count.(uint32)
 	}
 	return total, nil
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -65,7 +64,7 @@ func (r *Router) ReadOffset(ctx context.Context, c store.Consumer, q *wire.GetCo
 	}
 	if c.Part != nil {
 		offset, err := c.ReadOffset(ctx)
-		if err == nil || c.Part.Serves() && (!proxy || !r.supports(metadata.ProxiedRequests) || !r.primaryServesInstead(c.Key, err)) {
+		if err == nil || c.Part.Serves() && (!proxy || !r.primaryServesInstead(c.Key, err)) {
 			return offset, plainStatus(err)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -128,7 +127,8 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 		return false, err
 	}
 	req := r.clientRequest(part, q.Origin, wire.CodePollMessages, 0, r.appendPollLimits(q.Request.Append(nil), q, res.Bytes))
-	if req.Large = r.supports(metadata.ProxiedRequests); q.ReadOnly() {
+	req.Large = true
+	if q.ReadOnly() {
 		effect = command.Read
 	}
 	answered := res.ExemptAfter(CallGrace)
@@ -169,10 +169,10 @@ func (r *Router) appendPollLimits(body []byte, q *store.Poll, reserved int) []by
 		minBytes = 0 // only a node without a replica passes it on
 	}
 	switch {
-	case q.Part == nil, q.Compressed && r.supports(metadata.CompressedBatches):
+	case q.Part == nil, q.Compressed:
 		body = le.AppendUint32(le.AppendUint32(body, uint32(q.MaxFirst)), uint32(minBytes))
 		return appendFixed(appendFixed(appendFixed(body, q.Strict), q.Compressed), q.Aligned)
-	case q.Strict && r.supports(metadata.StrictPolls):
+	case q.Strict:
 		return le.AppendUint32(body, uint32(q.MaxFirst))
 	}
 	return body

@@ -23,22 +23,22 @@ const (
 	QuerySealedEnd
 	QueryCheckRetention
 	QueryLost
-	QueryKafkaLag       // from cluster version 11
-	QueryBlockage       // from cluster version 11
-	QueryTierStatus     // from cluster version 11
-	QueryTierInventory  // from cluster version 11
-	QueryQueueProgress  // from cluster version 11
-	QueryQueueReset     // from cluster version 11
-	QueryQueueExport    // from cluster version 12
-	QueryQueueImport    // from cluster version 12
-	QueryTierImport     // from cluster version 12
-	QueryTierPosition   // from cluster version 12
-	QueryFileBytes      // from release 0.5.0
-	QueryOutlook        // from release 0.5.0
-	QueryQueueActivity  // from cluster version 15
-	QueryQueueScheduled // from cluster version 15
-	QueryQueueCancel    // from cluster version 15
-	QueryQueueCancelKey // from cluster version 15
+	QueryKafkaLag
+	QueryBlockage
+	QueryTierStatus
+	QueryTierInventory
+	QueryQueueProgress
+	QueryQueueReset
+	QueryQueueExport
+	QueryQueueImport
+	QueryTierImport
+	QueryTierPosition
+	QueryFileBytes // from release 0.5.0
+	QueryOutlook   // from release 0.5.0
+	QueryQueueActivity
+	QueryQueueScheduled
+	QueryQueueCancel
+	QueryQueueCancelKey
 )
 
 // Query is an operation on many partitions, which takes one call per node. It runs on the local replica of each partition, or else on

@@ -35,12 +35,12 @@ func (r *Router) CollectReports(ctx context.Context) map[group.ID]Report {
 	return r.collectReports(ctx, cluster.Positions(r.cfg.Peers), nil)
 }
 
-// CollectFollowedReports asks the other nodes about the partitions of which this one has a replica. Older releases report all.
+// CollectFollowedReports asks the other nodes about the partitions of which this one has a replica.
 func (r *Router) CollectFollowedReports(ctx context.Context) map[group.ID]Report {
 	return r.collectReports(ctx, r.cfg.Peers.Others(), []byte{uint8(r.cfg.Peers.Self() - 1)})
 }
 
-// CollectTopicReports asks all nodes about the partitions of one topic. Older releases ignore the filter and report all.
+// CollectTopicReports asks all nodes about the partitions of one topic.
 func (r *Router) CollectTopicReports(ctx context.Context, t *metadata.Topic) map[group.ID]Report {
 	return r.collectReports(ctx, cluster.Positions(r.cfg.Peers), le.AppendUint32(le.AppendUint32(nil, t.Stream), t.ID))
 }

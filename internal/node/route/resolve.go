@@ -109,20 +109,17 @@ func (r *Router) Locate(g Group, need Need, c *Cursor) Destination {
 	return r.resolveRemote(p, c)
 }
 
-// ledElsewhere reports whether the directory names another node as the leader, and that can serve this node's requests.
+// ledElsewhere reports whether the directory names another node as the leader, and that node is reachable.
 func (r *Router) ledElsewhere(g placed) bool {
-	return r.supports(metadata.ProxiedRequests) && r.Reachable(r.announcedLeader(g.GroupID()).Leader)
+	return r.Reachable(r.announcedLeader(g.GroupID()).Leader)
 }
 
 // resolveRemote is Resolve for a group without a local voter. While no leader is known, the assigned nodes take turns, the preferred one
 // first: a follower's refusal names the leader.
 func (r *Router) resolveRemote(g placed, c *Cursor) Destination {
 	mp, exists := g.placement()
-	switch {
-	case !exists:
+	if !exists {
 		return Destination{Kind: Gone}
-	case !r.supports(metadata.ProxiedRequests): // every node has a replica, and this one is about to start
-		return Destination{Kind: Wait}
 	}
 	h := r.directory.get(g.GroupID())
 	if c.Hint.Term > h.Term {

@@ -16,7 +16,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/replica/admission"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -57,7 +56,6 @@ type Router struct {
 	queries         map[QueryKind]*queryRow
 	park            Parker
 	serveQueueWatch WatchHandler
-	supports        func(metadata.Feature) bool // see metadata.Catalog.Supports
 	metadata        func() cluster.MetadataReplica
 
 	partitions partitions
@@ -77,7 +75,7 @@ type Router struct {
 func New(cfg Config) *Router {
 	cfg.Hold, cfg.MaxFrame = cmp.Or(cfg.Hold, 5*time.Second), cmp.Or(cfg.MaxFrame, wire.DefaultMaxFrame)
 	r := &Router{
-		cfg: cfg, supports: func(f metadata.Feature) bool { return cfg.Store.Catalog().Supports(f) }, directory: newDirectory(),
+		cfg: cfg, directory: newDirectory(),
 		metadata:   cfg.Store.MetadataReplica,
 		tasks:      task.NewGroup(),
 		partitions: partitions{byID: map[group.ID]*Partition{}},

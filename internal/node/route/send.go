@@ -9,7 +9,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
@@ -75,7 +74,7 @@ func (r *Router) SendAndWait(ctx context.Context, part *Partition, s Send) wire.
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Hold)
 	defer cancel()
 	req := r.sendRequest(part, store.Origin{User: s.User}, 0, s.Batch)
-	if s.DeadLetter && r.supports(metadata.EmergencySpace) {
+	if s.DeadLetter {
 		req.Code = deadLetterCode
 	}
 	_, code := r.retry(ctx, call{group: part, need: ReadyLeader, request: req, serve: func() wire.ErrorCode {
@@ -93,7 +92,7 @@ func (r *Router) sendRequest(part *Partition, from store.Origin, number uint64, 
 	m := wire.SendMessages{Stream: wire.ID(part.Stream), Topic: wire.ID(part.Topic), Partitioning: wire.PartitionID(part.ID), Batch: batch}
 	req := r.clientRequest(part, from, wire.CodeSendMessages, number, m.AppendPrefix(nil))
 	req.Position, req.Batch = part.Created, batch
-	req.Large = r.supports(metadata.ProxiedRequests) // it must not delay heartbeats
+	req.Large = true // it must not delay heartbeats
 	return req
 }
 

@@ -143,7 +143,7 @@ func (p *Partition) keepStats(reply statsReply, asked time.Time) {
 	}
 }
 
-// These are the ids of no consumer group. Their groupLag has another statistic, which keeps the layout that older nodes read.
+// These are the ids of no consumer group. Their groupLag has another statistic.
 const (
 	offloadedRow = math.MaxUint32 - iota // the offloaded bytes
 	blockedRow                           // partition.Stats.Blocked

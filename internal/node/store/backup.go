@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/reader"
 	"github.com/whippetmq/whippet/wire"
@@ -91,7 +90,7 @@ func (p *Partition) Restore(ctx context.Context, from Origin, m *wire.RestoreMes
 	if err := p.restoreBatches(ctx, from, m.Records, budget); err != nil {
 		return nil, err
 	}
-	cat, outcomes := p.store.Catalog(), make(chan error, len(m.Offsets))
+	outcomes := make(chan error, len(m.Offsets))
 	for _, o := range m.Offsets {
 		if o.Kind == command.RestoredLogStart {
 			cut := &partition.Cut{Kind: partition.TrimBelow, Value: o.Offset, Generation: p.machine.Generation()}
@@ -104,20 +103,12 @@ func (p *Partition) Restore(ctx context.Context, from Origin, m *wire.RestoreMes
 		if o.Kind < wire.ConsumerSingle || o.Kind > wire.ConsumerExternalGroup {
 			return nil, wire.ErrInvalidCommand
 		}
-		if !p.store.supportsKind(o.Kind) {
-			return nil, wire.ErrFeatureUnavailable
-		}
 		w := &partition.OffsetWrite{
-			Op: partition.StoreOffset, Kind: o.Kind, Key: o.ID, Offset: o.Offset, Done: func(w *partition.OffsetWrite) { outcomes <- w.Err },
+			Op: partition.StoreOffset, Kind: o.Kind, Key: o.ID, Offset: o.Offset, Name: o.Name,
+			Done: func(w *partition.OffsetWrite) { outcomes <- w.Err },
 		}
 		if o.Offset == wire.OffsetBeforeFirst {
-			if !cat.Supports(metadata.RewoundOffsets) {
-				return nil, wire.ErrInvalidOffset // as older nodes answer
-			}
 			w.Op = partition.RewindOffset
-		}
-		if cat.Supports(metadata.NamedConsumers) {
-			w.Name = o.Name
 		}
 		if code := p.submit(ctx, w, Submit{}); code != 0 {
 			return nil, code
@@ -156,8 +147,6 @@ func (p *Partition) restoreBatches(ctx context.Context, from Origin, records []b
 		case err != nil:
 			return wire.StatusOf(err)
 		case s.Batch.Count() == 0:
-		case !p.store.supports(s.Batch):
-			return wire.ErrFeatureUnavailable
 		case record.Kept() && record.End() <= p.machine.Image().Boundary(): // a repeated request
 		case record.End() <= next:
 			if err := AwaitBackupLoads(ctx, func() error { return p.compareBatch(ctx, s.Batch, budget) }); err != nil {

@@ -12,7 +12,7 @@ import (
 // A small reply can hold buffers of its plain length: the read-ahead, or the request in which the server compressed the batch.
 func TestCompressedReplyIsChargedItsPlainLength(t *testing.T) {
 	t.Parallel()
-	k := newKafkaRig(t).upgrade()
+	k := newKafkaRig(t)
 	plain, _ := wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, 100<<10)}})
 	batch, _ := compressed.Compress(plain[:0], plain, compressed.LZ4)
 	outcome := make(chan error, 1)

@@ -18,10 +18,7 @@ func TestCompressedBatchForOtherReaders(t *testing.T) {
 	batch, _ := compressed.Compress(nil, plain, compressed.LZ4)
 	outcome := make(chan error, 1)
 	send := &partition.Send{Batch: batch, Done: func(s *partition.Send) { outcome <- s.Err }}
-	if code := k.part.Send(t.Context(), send, Submit{}); code != wire.ErrTransientNotAccepted {
-		t.Fatalf("before the upgrade: status %d", code)
-	}
-	if code := k.upgrade().part.Send(t.Context(), send, Submit{}); code != 0 || <-outcome != nil {
+	if code := k.part.Send(t.Context(), send, Submit{}); code != 0 || <-outcome != nil {
 		t.Fatalf("status %d, %v", code, send.Err)
 	}
 

@@ -60,7 +60,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 	c.machine = coordinator.New(coordinator.Config{
 		Index: int(ref.Partition), Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { task.Signal(c.wake) }, Lost: c.reportLostRecord,
 		UserExists: func(u coordinator.User) bool { return !s.Catalog().UserDeleted(u.ID, u.CreatedAt) }, Catalog: s.groupCatalog,
-		TracksUse: func() bool { return s.Catalog().Supports(metadata.TrackedTransactions) }, Report: s.noticeLogger(),
+		Report:     s.noticeLogger(),
 		TopicState: func(group, topic string) coordinator.TopicState { return TopicState(s.Catalog(), group, topic) },
 	})
 	s.coordinators[c.id] = c

@@ -14,11 +14,9 @@ func (c *Coordinator) Mirror(ctx context.Context, commits []coordinator.MirrorCo
 	if len(commits) == 0 {
 		return nil, nil
 	}
-	repeatable := c.store.Catalog().Supports(metadata.RepeatedHandovers)
 	return CallLeader(ctx, c, func(l *coordinator.Leader, reply func([]coordinator.MirrorOutcome, error)) {
 		outcomes, left := make([]coordinator.MirrorOutcome, len(commits)), len(commits) // guarded by the machine's lock
 		for i, commit := range commits {
-			commit.Repeatable = repeatable
 			l.Mirror(commit, func(o coordinator.MirrorOutcome) {
 				outcomes[i] = o
 				if left--; left == 0 {
@@ -33,7 +31,7 @@ func (c *Coordinator) Mirror(ctx context.Context, commits []coordinator.MirrorCo
 func mirrorSynced(cat *metadata.Catalog, k coordinator.Key) (at time.Duration, mirrored bool) {
 	_, t := cat.Topic(wire.ID(k.Stream), wire.ID(k.Topic))
 	if t == nil || t.Created > k.Incarnation || !t.ReadOnly() {
-		return 0, k.Incarnation > cat.Index() && cat.Supports(metadata.Mirrors)
+		return 0, k.Incarnation > cat.Index()
 	}
 	return time.Duration(t.Mirror.Synced) * time.Microsecond, true
 }

@@ -62,7 +62,7 @@ type Actions struct {
 
 // Diff returns the actions that make a node match cat. It has no side effects.
 func Diff(cat *metadata.Catalog, have Inventory) (a Actions) {
-	if !cat.Bootstrapped() {
+	if !cat.InService() {
 		return Actions{Undecided: true}
 	}
 	if have.Current {

@@ -92,7 +92,6 @@ func TestDiffOfMoves(t *testing.T) {
 		}
 		return r.machine.Catalog()
 	}
-	apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.Elastic.Version()})
 	created := apply(metadata.OpSeedNodes, &metadata.SeedNodes{Nodes: []metadata.Node{{ID: 0, Name: "a"}, {ID: 1, Name: "b"}}})
 	ref := keysOf(created.StreamByID(0).TopicByID(0))[0].ref()
 	move := func(to uint8) (during, after *metadata.Catalog) {

@@ -54,7 +54,7 @@ const noProducer = -1
 
 func newReadersRig(t *testing.T) *readersRig {
 	t.Parallel()
-	return &readersRig{kafkaRig: newKafkaRig(t).upgrade(), writers: map[int64]*transactionWriter{}}
+	return &readersRig{kafkaRig: newKafkaRig(t), writers: map[int64]*transactionWriter{}}
 }
 
 func crcOf(batch []byte) int32 {

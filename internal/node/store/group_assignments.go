@@ -100,7 +100,7 @@ func (g groupCatalog) authorizer(login coordinator.Login, action metadata.Action
 // TopicState returns what the topic with a Kafka name has to do with the mirrors of a group.
 func TopicState(cat *metadata.Catalog, group, topic string) coordinator.TopicState {
 	switch t := cat.KafkaTopic(topic); {
-	case t == nil || len(t.Partitions) == 0 || !cat.Supports(metadata.RepeatedHandovers):
+	case t == nil || len(t.Partitions) == 0:
 	case t.ReadOnly() && cat.MirrorByID(t.Mirror.Mirror).MatchesGroup(group):
 		return coordinator.TopicFollowed
 	case t.Mirror != nil || t.Partitions[0].Mirrored:

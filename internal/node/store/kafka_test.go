@@ -14,7 +14,6 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
-	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -33,14 +32,6 @@ func newKafkaRig(t *testing.T) *kafkaRig {
 	c := p.consumer(wire.Consumer{Kind: wire.ConsumerSingle}, stream, topic, 0)
 	until(t, "the partition leads", func() bool { return c.Part.Running() && c.Part.Leadership().Ready })
 	return &kafkaRig{p, c.topic, c.Part}
-}
-
-func (k *kafkaRig) upgrade() *kafkaRig {
-	body := (&metadata.RaiseVersion{Version: metadata.Newest}).Append(nil)
-	if err := k.r.commit(&metadata.Command{Operation: metadata.OpRaiseVersion, Body: body}).Err; err != nil {
-		k.t.Fatal(err)
-	}
-	return k
 }
 
 // captured returns a batch of five records that a real client has sent.
@@ -80,31 +71,16 @@ func (k *kafkaRig) fetch(offset uint64, maxBytes int) (*Fetched, error) {
 	return out, k.part.Fetch(k.t.Context(), k.topic, offset, maxBytes, ReadUncommitted, k.budget, out)
 }
 
-func TestNewRecordsNeedClusterVersion9(t *testing.T) {
+func TestTooOldHasAStatusOfItsOwn(t *testing.T) {
 	t.Parallel()
-	k := newKafkaRig(t)
-	if err := k.produce(captured(t, "librdkafka-none")); !errors.Is(err, wire.ErrTransientNotAccepted) {
-		t.Errorf("a Kafka batch: %v", err)
-	}
-	batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
-	record.PutSequence(batch, record.Sequence{Producer: 1})
-	if code := k.part.Send(t.Context(), &partition.Send{Batch: batch}, Submit{}); code != wire.ErrTransientNotAccepted {
-		t.Errorf("an idempotent producer: %v", code)
-	}
-	_, err := k.do(&wire.StoreConsumerOffset{
-		Consumer: wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.ID(1)}, Stream: wire.Name("s"), Topic: wire.Name("t"),
-	})
-	if !errors.Is(err, wire.ErrFeatureUnavailable) {
-		t.Errorf("an external group: %v", err)
-	}
-	if k.part.StatusOf(partition.ErrTooOld) != 57 || k.upgrade().part.StatusOf(partition.ErrTooOld) != 85 {
-		t.Error("status 85 does not depend on the version")
+	if status := newKafkaRig(t).part.StatusOf(partition.ErrTooOld); status != 85 {
+		t.Errorf("status %d", status)
 	}
 }
 
 func TestFetch(t *testing.T) {
 	t.Parallel()
-	k := newKafkaRig(t).upgrade()
+	k := newKafkaRig(t)
 	if out, err := k.fetch(0, 1000); err != nil || len(out.Batches) != 0 || out.End.Passed(k.r.parts.Catalog()) {
 		t.Fatalf("an empty partition: %d batches, %v", len(out.Batches), err)
 	}
@@ -143,7 +119,7 @@ func TestFetch(t *testing.T) {
 
 func TestPollUnpacksKafkaBatches(t *testing.T) {
 	t.Parallel()
-	k := newKafkaRig(t).upgrade()
+	k := newKafkaRig(t)
 	k.fill()
 	for from := range uint64(11) {
 		payload, err := k.do(&wire.PollMessages{
@@ -168,7 +144,7 @@ func TestPollUnpacksKafkaBatches(t *testing.T) {
 
 func TestListOffsets(t *testing.T) {
 	t.Parallel()
-	k := newKafkaRig(t).upgrade()
+	k := newKafkaRig(t)
 	check := func(want map[int64]int64) {
 		t.Helper()
 		for timestamp, offset := range want {
@@ -202,7 +178,7 @@ func TestStoredGzipMembersAreReadAndRestored(t *testing.T) {
 		t.Fatalf("the batch is invalid, or has one member: %v", err)
 	}
 
-	source, target := newKafkaRig(t).upgrade(), newKafkaRig(t).upgrade()
+	source, target := newKafkaRig(t), newKafkaRig(t)
 	var out Polled
 	defer out.Release()
 	c := source.part.Consumer(source.topic, wire.Consumer{Kind: wire.ConsumerSingle}, source.Client)
@@ -225,7 +201,7 @@ func TestStoredGzipMembersAreReadAndRestored(t *testing.T) {
 
 func TestExportAndRestorePackedRecords(t *testing.T) {
 	t.Parallel()
-	source, target := newKafkaRig(t).upgrade(), newKafkaRig(t).upgrade()
+	source, target := newKafkaRig(t), newKafkaRig(t)
 	source.fill()
 	export := func(k *kafkaRig, packed bool) []byte {
 		var out Polled
@@ -251,7 +227,7 @@ func TestExportAndRestorePackedRecords(t *testing.T) {
 	if err := errors.Join(restore(records), restore(records)); err != nil || !bytes.Equal(export(target, true), records) {
 		t.Errorf("the restored records differ: %v", err)
 	}
-	other := newKafkaRig(t).upgrade()
+	other := newKafkaRig(t)
 	other.say(0, "shifts the offsets")
 	if _, err := other.part.Restore(t.Context(), other.Origin, &wire.RestoreMessages{Records: records}, other.budget); err == nil {
 		t.Error("restored over other messages")

@@ -104,7 +104,7 @@ func (s *Store) reconcile() (retryAt time.Time) {
 	defer s.mu.Unlock()
 	current := s.isCurrent() // before the catalog is read
 	cat := s.Catalog()       // read under the mutex, so that it contains everything that Partition has added
-	if !cat.Bootstrapped() {
+	if !cat.InService() {
 		return retryAt
 	}
 	s.assign(cat, &s.meta)
@@ -284,7 +284,6 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		OnRecordLost: part.reportLostRecord, OnMarkerLost: part.reportLostMarker, AdmitBytes: part.admitBytes,
 		Paused:       part.paused,
 		OnSuperseded: func() { task.Signal(s.superseded) },
-		Supports:     func(f partition.Feature) bool { return s.Catalog().Supports(partitionFeatures[f]) },
 	})
 	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
 		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.Labels()
@@ -305,15 +304,6 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 	}
 	s.completeStart(&part.Replica, err, "partition could not be started", part.Labels())
 	part.Recheck() // checks that were scheduled during the start have been ignored
-}
-
-// partitionFeatures has the cluster versions of a partition's features.
-var partitionFeatures = [...]metadata.Feature{
-	partition.TimeSteps:         metadata.TimeSteps,
-	partition.RetainedProducers: metadata.RetainedProducers,
-	partition.Gaps:              metadata.Transactions,
-	partition.AnnouncedGaps:     metadata.AnnouncedGaps,
-	partition.OffsetWriteRows:   metadata.OffsetWriteRows,
 }
 
 // initialLeader returns the first of the fittest live members from the preferred one on, so that a new partition need not wait for an

@@ -29,7 +29,7 @@ func (p *Partition) AwaitPurge(ctx context.Context, t *metadata.Topic) bool {
 func (p *Partition) CompactedTopic() (*metadata.Topic, bool) {
 	cat := p.store.Catalog()
 	t, _, exists := p.find(cat)
-	return t, exists && cat.Compacts(t)
+	return t, exists && t.Compacted()
 }
 
 // lacksCompacted reports whether a replica has deleted messages whose newer image it has not applied yet. A reader would take them for

@@ -24,7 +24,7 @@ import (
 
 // newMirrorRig returns the partition of a mirror topic.
 func newMirrorRig(t *testing.T) *readersRig {
-	k := &readersRig{kafkaRig: newKafkaRig(t).upgrade()}
+	k := &readersRig{kafkaRig: newKafkaRig(t)}
 	put := metadata.PutMirror{Mirror: metadata.Mirror{
 		MirrorSettings: wire.MirrorSettings{Name: "m", Profile: "p", Bootstrap: []string{"source.test:9092"}, Topics: ".*"}, SourceCluster: "c",
 	}}
@@ -147,7 +147,7 @@ func TestAppendMirroredUntilTheEnd(t *testing.T) {
 
 func TestSparseLogIsRestoredAndMirroredAgain(t *testing.T) {
 	t.Parallel()
-	first, restored, chained := newMirrorRig(t), newKafkaRig(t).upgrade(), newMirrorRig(t)
+	first, restored, chained := newMirrorRig(t), newKafkaRig(t), newMirrorRig(t)
 	first.mirrorSparseLog()
 	c := first.part.Consumer(first.topic, wire.Consumer{Kind: wire.ConsumerSingle}, first.Client)
 	for next := uint64(0); next < sparseLogEnd; next = restored.part.machine.NextOffset() {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -22,8 +21,6 @@ func (c *Consumer) PrepareWrite(ctx context.Context) error {
 	case c.Kind == wire.ConsumerGroup && !c.Owns:
 		return wire.ErrConsumerGroupPartitionNotOwned
 	case c.Part == nil: // the primary checks the rest
-	case !c.Part.store.supportsKind(c.Kind):
-		return wire.ErrFeatureUnavailable
 	case !c.Part.AwaitStart(ctx, StartWait):
 		return wire.ErrTransientNotAccepted
 	}
@@ -40,10 +37,10 @@ func (c *Consumer) WriteOffset(ctx context.Context, from Origin, request uint64,
 		if c.Kind == wire.ConsumerExternalGroup && q.Rewind {
 			return wire.ErrInvalidCommand // it has no retention hold to keep
 		}
-		// A rewind moves the consumer before the oldest message. Older nodes can only delete, which does not hold back retention.
+		// A rewind moves the consumer before the oldest message.
 		if first := c.Part.machine.Stats().FirstOffset; q.Rewind && first > 0 {
 			u.op, u.offset = partition.StoreOffset, first-1
-		} else if q.Rewind && c.Part.store.Catalog().Supports(metadata.RewoundOffsets) {
+		} else if q.Rewind {
 			u.op = partition.RewindOffset
 		}
 	}
@@ -97,7 +94,7 @@ func (c *Consumer) submitOffset(ctx context.Context, from Origin, u offsetUpdate
 	op.Turn, op.part, op.autoCommit, op.to = turn, c.Part, autoCommit, to
 	op.Client, op.User, op.Request = from.Client, from.User, u.request
 	op.Op, op.Kind, op.Key, op.Offset = u.op, c.Kind, c.key, u.offset
-	if c.name != "" && c.name != c.Part.machine.ConsumerName(c.Kind, c.key) && c.Part.store.Catalog().Supports(metadata.NamedConsumers) {
+	if c.name != "" && c.name != c.Part.machine.ConsumerName(c.Kind, c.key) {
 		op.Name = strings.Clone(c.name)
 	}
 	if code := c.Part.submit(ctx, &op.OffsetWrite, how); code != 0 {

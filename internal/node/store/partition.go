@@ -89,9 +89,6 @@ func (p *Partition) Send(ctx context.Context, s *partition.Send, how Submit) wir
 	if how.Grant.Number != 0 {
 		s.Grant, s.Sequence = how.Grant, how.Sequence
 	}
-	if !p.store.supports(s.Batch) || s.Grant.Number != 0 && !p.store.Catalog().Supports(metadata.Transactions) {
-		return wire.ErrTransientNotAccepted // until all nodes are upgraded
-	}
 	return p.submit(ctx, s, how)
 }
 
@@ -139,7 +136,7 @@ func (k Key) SendOutcome(s *partition.Send) Outcome {
 
 // StatusOf returns the status for the error of a send or an offset write.
 func (p *Partition) StatusOf(err error) wire.ErrorCode {
-	if errors.Is(err, partition.ErrTooOld) && p.store.Catalog().Supports(metadata.TooOldStatus) {
+	if errors.Is(err, partition.ErrTooOld) {
 		return command.ErrRequestTooOld
 	}
 	return partition.StatusOf(err)

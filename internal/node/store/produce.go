@@ -70,7 +70,7 @@ func (p *Partition) Produce(
 
 // NamingOf returns the naming of a batch for t. The batch must be as its producer sent it, without an append time or another compression.
 func NamingOf(cat *metadata.Catalog, t *metadata.Topic, batch recordbatch.Batch) record.Naming {
-	if batch.ProducerID() < 0 || !cat.Supports(metadata.RenamedKafkaIDs) {
+	if batch.ProducerID() < 0 {
 		return record.Naming{}
 	}
 	const crcOffset = 17 // the CRC covers the records; a retry may differ in the leader epoch, which precedes it

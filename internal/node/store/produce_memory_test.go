@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
+	"github.com/whippetmq/whippet/internal/protocol/txn"
 )
 
 // countedRecord is a RecordBuffer that exposes its reference count.
@@ -31,18 +32,17 @@ func TestProduceHandsItsBufferToTheLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	produce := func() (*countedRecord, error) {
+	produce := func(how Submit) (*countedRecord, error) {
 		record := newCountedRecord(b)
-		if code := k.part.Produce(t.Context(), 0, record, sum, Submit{}, k); code != 0 {
+		if code := k.part.Produce(t.Context(), 0, record, sum, how, k); code != 0 {
 			return record, code
 		}
 		return record, <-k.outcomes
 	}
-	if record, err := produce(); err == nil || record.refs.Load() != 0 { // the cluster version is too old for Kafka batches
+	if record, err := produce(Submit{Grant: txn.Grant{Number: 16}}); err == nil || record.refs.Load() != 0 { // the grant is stale
 		t.Errorf("a refused batch: error %v, %d references", err, record.refs.Load())
 	}
-	k.upgrade()
-	record, err := produce()
+	record, err := produce(Submit{})
 	if err != nil || record.refs.Load() != 1 {
 		t.Fatalf("an appended batch: error %v, %d references, want the tail cache's", err, record.refs.Load())
 	}

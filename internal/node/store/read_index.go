@@ -63,8 +63,7 @@ func (s *Store) trySyncMetadata(ctx context.Context) bool {
 		return s.meta.ReadBarrier(ctx)
 	}
 	reply, err := s.cfg.Peers.Ask(ctx, leader, ReadIndexRequest(group.Metadata))
-	// An older release takes the request for one about a partition. Its consumer groups keep working during an upgrade.
-	return err == nil && (reply.Status == wire.ErrResourceNotFound || reply.Status == 0 && s.meta.AwaitApplied(ctx, reply.Commit))
+	return err == nil && reply.Status == 0 && s.meta.AwaitApplied(ctx, reply.Commit)
 }
 
 // AwaitMetadata waits up to ReadWait until this node has applied the metadata up to position.

@@ -86,6 +86,10 @@ func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change
 			t.Error(err)
 		}
 	})
+	raise := metadata.RaiseVersion{Version: metadata.Oldest}
+	if err := r.commit(&metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}).Err; err != nil {
+		t.Fatal(err)
+	}
 	hash, err := credential.NewHasher(credential.Config{Cheap: true}).Hash(t.Context(), "secret")
 	if err == nil && r.machine.Catalog().UserByID(0) == nil {
 		boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -30,7 +29,7 @@ func (p *Partition) GrantValid(g txn.Grant) bool { return p.Running() && p.machi
 // the call returns. ended says that the marker has closed an open transaction. err is nil or a [wire.ErrorCode]; the call may be repeated.
 func (p *Partition) EndTransaction(ctx context.Context, m txn.Marker, done func(ended bool, err error)) {
 	req := &partition.Marker{Marker: m, Done: func(m *partition.Marker) { done(m.Ended, statusError(m.Err)) }}
-	if p.Running() && p.store.Catalog().Supports(metadata.Transactions) {
+	if p.Running() {
 		if err := p.raft.TrySubmit(req); err == nil {
 			return
 		} else if !errors.Is(err, replica.ErrBusy) {
@@ -80,9 +79,9 @@ func (p *Partition) Producers(ctx context.Context) ([]ProducerState, error) {
 	return req.Producers, nil
 }
 
-// submitTransactional is submit for an entry that needs metadata.Transactions.
+// submitTransactional is submit after a wait for the start of the replica.
 func (p *Partition) submitTransactional(ctx context.Context, req replica.Request) wire.ErrorCode {
-	if !p.store.Catalog().Supports(metadata.Transactions) || !p.AwaitStart(ctx, StartWait) {
+	if !p.AwaitStart(ctx, StartWait) {
 		return wire.ErrTransientNotAccepted
 	}
 	return p.submit(ctx, req, Submit{})

@@ -36,19 +36,8 @@ func (k *kafkaRig) endGranted(g txn.Grant, commit bool) (ended bool, err error) 
 	return ended, err
 }
 
-func TestTransactionsNeedTheClusterVersion(t *testing.T) {
-	k, g := newKafkaRig(t), txn.Grant{Number: 16}
-	_, endErr := k.endGranted(g, true)
-	prepareErr := k.part.PrepareOffset(t.Context(), g, partition.PreparedOffset{Kind: wire.ConsumerSingle})
-	for i, err := range []error{k.sendGranted(g, 0), endErr, prepareErr} {
-		if !errors.Is(err, wire.ErrTransientNotAccepted) || k.part.machine.Transactional() {
-			t.Errorf("request %d: %v", i, err)
-		}
-	}
-}
-
 func TestTransactionOnAPartition(t *testing.T) {
-	k := newKafkaRig(t).upgrade()
+	k := newKafkaRig(t)
 	g := txn.Grant{Producer: txn.Producer{ID: 7}, Number: 16, Seen: k.part.Seen()}
 	offset := partition.PreparedOffset{Kind: wire.ConsumerSingle, Key: 1, Expected: partition.NoOffset}
 	if err := errors.Join(k.sendGranted(g, 0), k.part.PrepareOffset(t.Context(), g, offset)); err != nil || !k.part.GrantValid(g) {
@@ -93,7 +82,7 @@ func TestMarkerOnAFullDisk(t *testing.T) {
 	p := newRigOn(t, disk, "", metadata.Config{}, nil).connect()
 	p.login()
 	stream, topic := p.topicOf(0)
-	k := (&kafkaRig{peer: p, part: p.consumer(wire.Consumer{Kind: wire.ConsumerSingle}, stream, topic, 0).Part}).upgrade()
+	k := (&kafkaRig{peer: p, part: p.consumer(wire.Consumer{Kind: wire.ConsumerSingle}, stream, topic, 0).Part})
 	until(t, "the partition leads", func() bool { return k.part.Running() && k.part.Leadership().Ready })
 	g, sequence := txn.Grant{Producer: txn.Producer{ID: 7}, Number: 16}, int32(0)
 	if err := k.sendGranted(g, sequence); err != nil {
@@ -114,7 +103,7 @@ func TestMarkerOnAFullDisk(t *testing.T) {
 
 // The offset of a deleted group would hold back retention for ever.
 func TestGroupDeletedDuringATransaction(t *testing.T) {
-	k := newKafkaRig(t).upgrade()
+	k := newKafkaRig(t)
 	stream, topic := wire.ID(k.part.Stream), wire.ID(k.part.Topic)
 	if _, err := k.do(&wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"}); err != nil {
 		t.Fatal(err)

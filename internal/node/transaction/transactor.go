@@ -27,7 +27,7 @@ type transactorRequest struct {
 	Transactor
 
 	fresh        int64
-	argument     uint64 // the timeout of an init in ns, and otherwise Transactor.Contents, which older nodes ignore
+	argument     uint64 // the timeout of an init in ns, and otherwise Transactor.Contents
 	commit       bool
 	participants []txn.Participant
 }

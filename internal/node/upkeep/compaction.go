@@ -91,7 +91,7 @@ func (s *Service) CompactionStats() CompactionStats {
 // partition must be checked again; 0 = none. It belongs to retentionLoop.
 func (s *Service) checkCompaction(t *metadata.Topic, part Partition) (growth uint64) {
 	c := s.compactor
-	if !s.cfg.Store.Catalog().Compacts(t) {
+	if !t.Compacted() {
 		return 0
 	}
 	if c.track(part); !part.Leadership().Ready || part.Machine().Manifest().End() > 0 { // it waits for the reset
@@ -234,7 +234,6 @@ func (p Partition) compact(job *compactionJob) (compaction.Result, error) {
 		Policy: policy, Now: now, Expired: expired, Term: host.term, Memory: uint64(memory.CompactionLimit(s.cfg.Memory)),
 		OnlyTombstones: onlyTombstones && !s.cfg.Host.SpaceLow() && host.fits(compaction.TombstonePassHeadroom(layout)),
 		MaxEstimate:    max(host.estimate, p.passHeadroom(t)/2),
-		Resumable:      s.cfg.Store.Catalog().Supports(metadata.ResumablePasses),
 		RecordBytes:    min(compaction.DefaultRecordBytes, s.cfg.Host.MaxBatchBytes()/2), // a backup reads and restores them in one frame
 	})
 	if result.Scans > 1 {

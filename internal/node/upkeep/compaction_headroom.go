@@ -30,9 +30,6 @@ func (s *Service) localHeadroom() uint64 {
 
 func (p Partition) followersHeadroom(t *metadata.Topic) uint64 {
 	s, c := p.s, p.s.compactor
-	if !s.cfg.Store.Catalog().Supports(metadata.SpaceClaims) {
-		return math.MaxUint64
-	}
 	var followers []uint64
 	for _, member := range t.Partitions[p.ID].Members {
 		if node := cluster.NodeID(member); node != s.cfg.Peers.Self() {

@@ -14,7 +14,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/compaction"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -149,7 +148,7 @@ func (h *passHost) renewClaims(bytes uint64) error {
 	if available := s.claimSpace(claim); available < bytes {
 		return &ShortageError{claim.Node, bytes, available}
 	}
-	if time.Since(h.claimed) < claimRenewal || !s.cfg.Store.Catalog().Supports(metadata.SpaceClaims) {
+	if time.Since(h.claimed) < claimRenewal {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(s.tasks.Context(), store.ReadWait)

@@ -39,7 +39,6 @@ func startNode(t *testing.T, fs vfs.FS, peers cluster.Peers) compacted {
 
 func newEmptyCompacted(t *testing.T, fs *vfs.Mem, options ...string) compacted {
 	c := startNode(t, fs, cluster.Standalone("n"))
-	c.Apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.CompactedTopics.Version()})
 	c.CreateTopic(options...)
 	return c
 }

@@ -37,7 +37,6 @@ func TestRemovedReplicaStartsNoJobWhileItStops(t *testing.T) {
 		service := slowStops{c.s, make(chan struct{})}
 		c.Start(service)
 		defer close(service.release)
-		c.Apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.CompactedTopics.Version()})
 		c.CreateTopic("cleanup.policy", "compact", "segment.ms", "5000")
 		c.sendTombstone("key")
 		part := c.s.Partition(c.part())

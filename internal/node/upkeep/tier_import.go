@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
@@ -20,8 +19,6 @@ func (p Partition) Import(ctx context.Context, encoded []byte) error {
 	cat := p.s.cfg.Store.Catalog()
 	t, mp, exists := p.Find(cat)
 	switch {
-	case !cat.Supports(metadata.ImportedObjects):
-		return wire.ErrFeatureUnavailable
 	case !exists:
 		return wire.ErrResourceNotFound
 	case !t.Tiered(), mp.First != run.End(), mp.FirstTerm() < run.LastTerm:

@@ -73,7 +73,7 @@ func (r *copying) firstCorrupt(ctx context.Context, p *Partition, counted uint64
 	if err != nil {
 		return 0, err
 	}
-	if _, t := cat.Topic(wire.ID(p.Stream), wire.ID(p.Topic)); t != nil && cat.Compacts(t) {
+	if _, t := cat.Topic(wire.ID(p.Stream), wire.ID(p.Topic)); t != nil && t.Compacted() {
 		return 0, nil
 	}
 	return counted, nil

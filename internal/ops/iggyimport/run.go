@@ -223,9 +223,6 @@ func (r *run) readCatalog(ctx context.Context) (*metadata.Catalog, error) {
 	if err != nil {
 		return nil, fmt.Errorf("target: %w", err)
 	}
-	if !catalog.Supports(metadata.Transactions) { // for gaps
-		return nil, fmt.Errorf("the target needs cluster version %d: start and upgrade all its nodes", metadata.Transactions.Version())
-	}
 	return catalog, nil
 }
 

@@ -14,11 +14,9 @@ import (
 	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
-// Oldest is the oldest version of the link that this build speaks. A version is that of the link's format and of what nodes make of
-// the entries that they send each other. The newest one rises (Hello.Newest) when a node would read a frame, or a replica apply an
-// entry, in another way than before, and only what the whole cluster has is used (metadata.Newest). Oldest follows when a build
-// cannot do without any more: nodes whose ranges do not meet refuse each other.
-const Oldest = 4
+// Oldest is the lowest cluster version that this build works with: that of the previous release. A version covers the link's format and
+// the meaning of log entries. Nodes whose ranges of versions do not overlap refuse each other.
+const Oldest = 15
 
 // Purpose tells what a connection is for.
 type Purpose uint8
@@ -29,19 +27,19 @@ const (
 	Bulk Purpose = 2 // copying of segments: a byte stream that the receiver of the connection serves
 	// Exchange is one request and its reply, between processes that know the secret. The dialer's hello does not identify it.
 	Exchange Purpose = 3
-	// Proxy is a data connection of a link, for appends or for calls that may be large. It exists from version 10.
+	// Proxy is a data connection of a link, for appends or for calls that may be large.
 	Proxy Purpose = 4
-	// Relay carries another connection to a third node (relay.go). It exists from version 11.
+	// Relay carries another connection to a third node (relay.go).
 	Relay Purpose = 5
 )
 
 // Hello is what a node says of itself when a connection starts.
 type Hello struct {
 	Oldest     uint16 // versions that it speaks; New sets it
-	Newest     uint16 // 0 = only Oldest, as builds say that know of no range
+	Newest     uint16 // New raises it to Oldest
 	Purpose    Purpose
 	Suspect    bool // this node may have lost what it acknowledged
-	Founding   bool // its directory has nodedir.FoundingName; excludes Suspect. Releases before 0.3.0 read it as neither
+	Founding   bool // its directory has nodedir.FoundingName; excludes Suspect
 	Shards     uint16
 	ClusterID  [16]byte
 	NodeID     uint64
@@ -49,7 +47,7 @@ type Hello struct {
 	Directory  [16]byte // generated when the data directory was created
 	StartCount uint64   // raised and flushed at each start
 	Run        uint64   // random, and different for every process
-	secret     uint32   // which one its proof is made with; 0 = its only one, as builds say that know of no other
+	secret     uint32   // which one its proof is made with; 0 = its only one
 	nonce      [32]byte
 }
 
@@ -320,7 +318,8 @@ func (t *Transport) check(peer *Hello, want uint64, purpose Purpose) error {
 	switch p := t.peer(peer.NodeID); {
 	case peer.Newest < t.hello.Oldest || t.hello.Newest < peer.Oldest:
 		return &RefusedError{Reason: ReasonVersion, Text: fmt.Sprintf(
-			"%s supports peer protocol versions %d to %d, this node %d to %d: upgrade through an intermediate release, or all nodes at once",
+			"%s supports cluster versions %d to %d, this node %d to %d: upgrade all nodes by one release at a time, "+
+				"or stop them all and then upgrade them",
 			t.name(peer.NodeID), peer.Oldest, peer.Newest, t.hello.Oldest, t.hello.Newest)}
 	case purpose == Exchange:
 	case t.hello.NodeID == 0:

@@ -11,11 +11,8 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 )
 
-// proxyVersion is the first version that accepts [Proxy] connections.
-const proxyVersion = 10
-
 // link is the connections to a peer. They come up together and fail together: otherwise heartbeats could keep a leader that cannot
-// replicate. For a peer before proxyVersion, one connection has all three roles.
+// replicate.
 type link struct {
 	control, appends, largeCalls *connection
 	all                          []*connection
@@ -27,10 +24,7 @@ func (p *peer) dialLink(ctx context.Context) ([]net.Conn, Hello, error) {
 	if err != nil {
 		return nil, Hello{}, err
 	}
-	conns := []net.Conn{control}
-	if hello.Newest >= proxyVersion {
-		conns = append(conns, nil, nil)
-	}
+	conns := []net.Conn{control, nil, nil}
 	var dials errgroup.Group
 	for i := 1; i < len(conns); i++ {
 		dials.Go(func() (err error) {
@@ -78,7 +72,7 @@ func (p *peer) serveLink(ctx context.Context, conns []net.Conn) error {
 		running.Go(func() { fail(c.write(ctx)) })
 		running.Go(func() { fail(c.readAnswers()) })
 	}
-	l.control, l.appends, l.largeCalls = l.all[0], l.all[1%len(conns)], l.all[2%len(conns)]
+	l.control, l.appends, l.largeCalls = l.all[0], l.all[1], l.all[2]
 	p.link.Store(l)
 	for clock.Sleep(ctx, keepAliveEvery) {
 		for _, c := range l.all[1:] {

@@ -100,14 +100,3 @@ func TestAppendOfAReplacedLinkIsRefused(t *testing.T) {
 		}
 	})
 }
-
-func TestOldPeerGetsEverythingOnOneConnection(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, nw *network) {
-		a, b := nw.pair(t, nil, func(c *Config) { c.Hello.Newest = proxyVersion - 1 })
-		waitUp(t, a, 2)
-		a.Send(2, []replica.Message{appendOf(1, 1, 10)})
-		if receive(t, "append", b.messages); len(a.linkTo(2).all) != 1 {
-			t.Error("it was sent a connection that it does not know")
-		}
-	})
-}

@@ -25,8 +25,6 @@ type pods struct {
 func (p *pods) start(t *testing.T, id uint64, source string) *node {
 	names := []string{"pod-1:9090", "pod-2:9090", "pod-3:9090"}
 	return p.network.start(t, id, names, p.sim.Listen(fmt.Sprintf("10.0.0.%d:9090", id)), func(c *Config) {
-		c.Hello.Newest = relayVersion
-		c.CanRelay = canRelay
 		c.RedialMin = 0
 		c.RedialMax = 0
 		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {

@@ -121,7 +121,7 @@ func (p *peer) mayRelay(purpose Purpose) bool {
 func (p *peer) connectRelayed(ctx context.Context, purpose Purpose) net.Conn {
 	var relays []*peer
 	for _, via := range *p.t.peers.Load() {
-		if via != p && via.direct() && p.t.cfg.CanRelay != nil && p.t.cfg.CanRelay(uint16(via.newest.Load())) {
+		if via != p && via.direct() {
 			relays = append(relays, via)
 		}
 	}

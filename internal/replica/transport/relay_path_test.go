@@ -26,7 +26,7 @@ func (nw *network) startRelaying(t *testing.T, count int, gate func(context.Cont
 	}
 	for i := range count {
 		nodes = append(nodes, nw.start(t, uint64(i+1), addresses, listeners[i], func(c *Config) {
-			c.Hello.Newest, c.CanRelay, c.RelayCheck = relayVersion, canRelay, 20*time.Millisecond
+			c.RelayCheck = 20 * time.Millisecond
 			c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 				if i == 0 && address == addresses[1] {
 					if err := gate(ctx); err != nil {

@@ -98,8 +98,6 @@ type Config struct {
 	RedialMin, RedialMax time.Duration
 	// RelayCheck is how often a relayed link checks its relay and the direct path. 0 = 5 s
 	RelayCheck time.Duration
-	// CanRelay reports whether a peer with this Hello.Newest relays connections. nil = no dial uses a relay
-	CanRelay func(version uint16) bool
 }
 
 func (c *Config) setDefaults() {
@@ -333,7 +331,7 @@ func (t *Transport) admit(peer *Hello) error {
 		return nil
 	}
 	switch err := t.cfg.Admit(*peer); {
-	case errors.Is(err, nodedir.ErrOldCopy) && peer.Founding: // older releases, which do not know the reason, are never founding
+	case errors.Is(err, nodedir.ErrOldCopy) && peer.Founding:
 		return &RefusedError{Reason: ReasonOldCopy, Text: t.name(peer.NodeID) + ": " + err.Error()}
 	case errors.Is(err, nodedir.ErrOutdated):
 		return &RefusedError{Reason: ReasonOutdated, Text: t.name(peer.NodeID) + ": " + err.Error()}

@@ -105,7 +105,7 @@ func (nw *network) start(t *testing.T, id uint64, addresses []string, listener n
 		joined: make(chan Hello, 8), lost: make(chan uint64, 8), dropped: make(chan replica.GroupID, 8),
 	}
 	cfg := Config{
-		Hello:   Hello{NodeID: id, ClusterID: [16]byte{1}, StartCount: 1, Directory: [16]byte{byte(id)}, Newest: proxyVersion},
+		Hello:   Hello{NodeID: id, ClusterID: [16]byte{1}, StartCount: 1, Directory: [16]byte{byte(id)}},
 		Handler: n, Secret: []byte("a secret of at least thirty-two bytes"),
 		Logger:    slog.New(slog.NewTextHandler(n.log, nil)),
 		RedialMin: time.Millisecond, RedialMax: 20 * time.Millisecond, Dial: nw.dial,
@@ -406,6 +406,7 @@ func testVersionsMustMeet(t *testing.T, nw *network) {
 		{Oldest - 2, Oldest, false},
 		{Oldest - 1, 0, true},
 		{Oldest - 2, Oldest - 1, true},
+		{4, 14, true}, // release 0.6.0
 		{newest + 1, newest + 1, true},
 	} {
 		conn, err := nw.dial(t.Context(), a.address)
@@ -420,7 +421,8 @@ func testVersionsMustMeet(t *testing.T, nw *network) {
 		switch err := readVerdict(conn); {
 		case !tt.refused && err != nil:
 			t.Errorf("versions %d to %d: %v", tt.oldest, tt.newest, err)
-		case tt.refused && (!errors.As(err, &refused) || refused.Reason != ReasonVersion):
+		case tt.refused && (!errors.As(err, &refused) || refused.Reason != ReasonVersion ||
+			!strings.Contains(refused.Text, "upgrade all nodes by one release at a time")):
 			t.Errorf("versions %d to %d: got %v, want a refusal", tt.oldest, tt.newest, err)
 		}
 		_ = conn.Close()
@@ -515,16 +517,18 @@ func testAStuckPeerBoundsTheQueue(t *testing.T, nw *network) {
 		c.SilentTimeout = time.Minute
 	})
 	b := secondOf(t, a)
-	conn, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if simulated, ok := conn.(*simnet.Conn); ok {
-		simulated.LimitWindow(1 << 20)
-	}
-	if _, err := b.handshake(conn, 0, Link); err != nil {
-		t.Fatal(err)
+	for _, purpose := range []Purpose{Link, Proxy, Proxy} {
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if simulated, ok := conn.(*simnet.Conn); ok {
+			simulated.LimitWindow(1 << 20)
+		}
+		if _, err := b.handshake(conn, 0, purpose); err != nil {
+			t.Fatal(err)
+		}
 	}
 	waitUp(t, a, 2)
 	data := make([]byte, 512<<10)

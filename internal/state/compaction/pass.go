@@ -46,7 +46,6 @@ type Config struct {
 	RecordBytes int // 0 = DefaultRecordBytes
 	// OnlyTombstones leaves the boundary where it is, so the pass only deletes from the image. See the function of that name.
 	OnlyTombstones bool
-	Resumable      bool // all nodes support metadata.ResumablePasses
 	// MaxEstimate is the most that the pass reserves without measuring its image, since producers wait for reserved space; 0 = no limit.
 	MaxEstimate uint64
 }

@@ -41,11 +41,7 @@ func (p *pass) firstHeader() record.Kept {
 	if last := p.interrupted; p.resumed() {
 		return record.Kept{Base: last.Next, Next: last.Next, Pass: last.Pass, Time: last.Time, Target: last.Target, Resumed: p.Now}
 	}
-	h := record.Kept{Base: p.layout.Start, Next: p.layout.Start, Pass: p.Now, First: true}
-	if p.Resumable {
-		h.Target = p.boundary
-	}
-	return h
+	return record.Kept{Base: p.layout.Start, Next: p.layout.Start, Pass: p.Now, First: true, Target: p.boundary}
 }
 
 // cleanedAt returns the time from which a tombstone's retention counts, given the last header of its image. The value that it deletes was

@@ -65,7 +65,7 @@ func must[T any](v T, err error) T {
 
 func newRig(t testing.TB, keys *record.Keys) *rig {
 	r := &rig{t: t, fs: vfs.NewMem(1), keys: keys, clock: clock.NewManual(1000 * second), before: func() error { return nil }}
-	r.cfg = Config{Memory: 1 << 20, RecordBytes: 1 << 10, Resumable: true, Policy: metadata.Compaction{
+	r.cfg = Config{Memory: 1 << 20, RecordBytes: 1 << 10, Policy: metadata.Compaction{
 		DeleteRetention: 100 * second, MaxLag: math.MaxUint64, SegmentAge: math.MaxUint64, MinDirtyRatio: 0.5,
 	}}
 	must(vfs.MakeDirs(r.fs, logDir))
@@ -84,7 +84,6 @@ func (r *rig) open() {
 	must(0, err)
 	r.p = partition.New(partition.Config{
 		Partition: 3, Clock: r.clock, Keys: r.keys, ReadCache: reader.NewCache(1<<20, unpack),
-		Supports: func(f partition.Feature) bool { return f == partition.TimeSteps },
 		Mirrored: r.mirrored,
 	})
 	must(0, r.p.Restore(r.log, checkpoint, index))

@@ -79,6 +79,6 @@ func (t *storedTransaction) closeAfterHole() {
 // it is still open asks for the outcome, and reports the loss.
 func (l *Leader) logForgetDoubtful(t *storedTransaction, done func(error)) error {
 	forget := l.transactionRecord(recordForget, t)
-	forget.time, forget.tracked = t.used, l.tracksUse()
+	forget.time, forget.tracked = t.used, true
 	return l.logChange(forget, 0, done)
 }

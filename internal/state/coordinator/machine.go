@@ -24,8 +24,6 @@ type Config struct {
 	Catalog func() Catalog
 	// TopicState looks a topic up in the node's current catalog. It is called from any goroutine; nil = all topics are local.
 	TopicState func(group, topic string) TopicState
-	// TracksUse reports whether all replicas can read tracked records (see transactionFields). nil = no.
-	TracksUse func() bool
 	// Report is told what an operator needs to know about a transactional id. It may be nil.
 	Report func(Notice)
 }

@@ -21,10 +21,8 @@ type MirrorCommit struct {
 	// CompareOnly changes no offset.
 	CompareOnly bool
 	// LogStarts makes Offsets the log starts of their partitions, to which the lower copies of all groups are raised. It excludes the fields
-	// above, and needs cluster version 12.
+	// above.
 	LogStarts bool
-	// Repeatable allows the records with which a group can move again. It is not encoded: the coordinator's node sets it.
-	Repeatable bool
 }
 
 // MirrorOutcome is the result of a MirrorCommit. Nodes exchange its values.
@@ -98,14 +96,12 @@ func (l *Leader) Mirror(c MirrorCommit, reply func(MirrorOutcome)) {
 		l.raiseCopies(c.Offsets, reply)
 	case l.isLocal(c.Group):
 		l.followSource(c, reply)
-	case c.Repeatable:
+	default:
 		if due := l.dueOffsets(c); c.CompareOnly && len(due) == 0 {
 			l.markCopies(c, reply)
 		} else {
 			l.logCopies(c, recordSourceCopied, due, MirrorStored, reply)
 		}
-	default:
-		l.logCopies(c, recordMirrorCommit, l.dueOffsets(c), MirrorStored, reply)
 	}
 }
 
@@ -174,11 +170,8 @@ func (l *Leader) dueOffsets(c MirrorCommit) (due []Offset) {
 				o.LeaderEpoch = clampedEpoch
 			}
 		}
-		if !c.Repeatable {
-			o.LeaderEpoch, o.source = -1, 0
-		}
 		// A handover must await the mark of a clamped offset, or the source's last commit would later look like a change.
-		unmarked := c.Repeatable && old.source != markOf(o) && (!c.CompareOnly || o.isClamped())
+		unmarked := old.source != markOf(o) && (!c.CompareOnly || o.isClamped())
 		renew := now-old.committed >= mirrorRenewal && !c.CompareOnly
 		if !exists || old.Offset != o.Offset || old.Metadata != o.Metadata || unmarked || renew {
 			due = append(due, o.asCopy(now))

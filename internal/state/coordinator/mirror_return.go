@@ -88,7 +88,7 @@ func (l *Leader) compareWithSource(c MirrorCommit) (changes sourceChanges) {
 			continue
 		}
 		o = o.asCopy(now)
-		ahead, keep := !exists || o.Offset > old.Offset, !c.Repeatable || exists && old.source == 0 || isInUse(o.Key)
+		ahead, keep := !exists || o.Offset > old.Offset, exists && old.source == 0 || isInUse(o.Key)
 		if provisional && keep {
 			continue
 		}
@@ -97,7 +97,7 @@ func (l *Leader) compareWithSource(c MirrorCommit) (changes sourceChanges) {
 			changes.behind = true
 		case ahead, !keep && !committedHere:
 			changes.adopted = append(changes.adopted, o)
-		case c.Repeatable:
+		default:
 			changes.noted = append(changes.noted, o)
 		}
 	}

@@ -2,10 +2,6 @@ package coordinator
 
 import "testing"
 
-func repeatable(offsets ...Offset) MirrorCommit {
-	return MirrorCommit{Group: "g", Offsets: offsets, Repeatable: true}
-}
-
 // The group has moved at offset 100.
 func TestLocalGroupFollowsOnlyChangesAtTheSource(t *testing.T) {
 	idle, running, joined := func(r *rig) { r.pass(2 * recentCommit) }, func(*rig) {}, func(r *rig) { r.join("") }
@@ -26,14 +22,14 @@ func TestLocalGroupFollowsOnlyChangesAtTheSource(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
-			r.mirror(repeatable(offset(0, 100)), MirrorStored)
+			r.mirror(copyOf(offset(0, 100)), MirrorStored)
 			r.want(r.commit(from("", -1), offset(0, c.local)), nil)
 			r.failover()
 			c.then(r)
-			r.mirror(repeatable(c.source), c.outcome)
+			r.mirror(copyOf(c.source), c.outcome)
 			if r.wantPositions(c.want); c.outcome == MirrorLocal {
 				idle(r)
-				r.mirror(repeatable(c.source), MirrorLocal)
+				r.mirror(copyOf(c.source), MirrorLocal)
 				r.wantPositions(c.want)
 			}
 		})
@@ -42,9 +38,9 @@ func TestLocalGroupFollowsOnlyChangesAtTheSource(t *testing.T) {
 
 func TestLocalGroupOfAnOlderReleaseIsNeverOverwritten(t *testing.T) {
 	r := newRig(t)
-	r.mirror(copyOf(offset(0, 100)), MirrorStored)
+	r.logOlderCopy(offset(0, 100))
 	r.want(r.commit(from("", -1), offset(0, 50)), nil)
-	r.mirror(repeatable(offset(0, 100)), MirrorLocalBehind)
+	r.mirror(copyOf(offset(0, 100)), MirrorLocalBehind)
 	r.wantPositions(50)
 }
 
@@ -69,19 +65,19 @@ func TestClampedCopyRemembersTheSourcesOffset(t *testing.T) {
 		"gone back":    {612, 120, 120},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, clamped := newRig(t), repeatable(offset(0, 111).ClampTo(100))
+			r, clamped := newRig(t), copyOf(offset(0, 111).ClampTo(100))
 			decoded, err := DecodeMirrorCommits(clamped.Append(nil))
 			r.want(err, nil)
-			r.mirror(repeatable(offset(0, 100)), MirrorStored)
-			r.mirror(MirrorCommit{Group: "g", Offsets: decoded[0].Offsets, Repeatable: true, CompareOnly: true}, MirrorDiffers)
-			r.mirror(repeatable(decoded[0].Offsets...), MirrorStored)
+			r.mirror(copyOf(offset(0, 100)), MirrorStored)
+			r.mirror(MirrorCommit{Group: "g", Offsets: decoded[0].Offsets, CompareOnly: true}, MirrorDiffers)
+			r.mirror(copyOf(decoded[0].Offsets...), MirrorStored)
 			r.failover()
-			if r.mirror(MirrorCommit{Group: "g", Defaults: []Offset{offset(0, 111).ClampTo(0)}, Repeatable: true}, MirrorStored) {
+			if r.mirror(MirrorCommit{Group: "g", Defaults: []Offset{offset(0, 111).ClampTo(0)}}, MirrorStored) {
 				t.Error("a default has changed the copy")
 			}
 			r.want(r.commit(from("", -1), offset(0, c.local)), nil)
 			r.pass(2 * recentCommit)
-			r.mirror(repeatable(offset(0, c.source)), MirrorLocal)
+			r.mirror(copyOf(offset(0, c.source)), MirrorLocal)
 			r.wantPositions(c.want)
 		})
 	}
@@ -102,10 +98,10 @@ func TestCheckpointKeepsAClampedCopy(t *testing.T) {
 func TestHandoverRightAfterAnUpgradeRemembersTheSourcesOffset(t *testing.T) {
 	r := newRig(t)
 	r.mirror(copyOf(offset(0, 100)), MirrorStored)
-	handover := repeatable(offset(0, 100))
+	handover := copyOf(offset(0, 100))
 	handover.CompareOnly = true
 	r.mirror(handover, MirrorStored)
 	r.want(r.commit(from("", -1), offset(0, 50)), nil)
-	r.mirror(repeatable(offset(0, 100)), MirrorLocal)
+	r.mirror(copyOf(offset(0, 100)), MirrorLocal)
 	r.wantPositions(50)
 }

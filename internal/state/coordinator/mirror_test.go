@@ -97,11 +97,9 @@ func TestMirrorCommitNeverEntersALocalGroup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
-			r.mirror(copyOf(offset(0, 7)), MirrorStored)
+			r.logOlderCopy(offset(0, 7))
 			use(r)
 			r.mirror(copyOf(offset(0, 5)), MirrorLocal)
-			r.mirror(copyOf(offset(0, 9)), MirrorLocalBehind)
-			r.mirror(copyOf(Offset{Key: Key{Partition{Topic: 1}, 6}}), MirrorLocalBehind)
 			r.wantPositions(7)
 		})
 	}
@@ -118,7 +116,7 @@ func TestMirrorCommitLimits(t *testing.T) {
 }
 
 func TestMirrorCommitEncoding(t *testing.T) {
-	want := []MirrorCommit{{"a", []Offset{offset(0, 1)}, []Offset{offset(1, 2)}, true, false, false}, {Group: "b"}}
+	want := []MirrorCommit{{"a", []Offset{offset(0, 1)}, []Offset{offset(1, 2)}, true, false}, {Group: "b"}}
 	data := want[1].Append(want[0].Append(nil))
 	if got, err := DecodeMirrorCommits(data); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("decoded %+v, %v", got, err)
@@ -140,4 +138,13 @@ func TestOnlyCopiesAreRaisedToTheLogStart(t *testing.T) {
 	r.want(r.commit(from("", -1), offset(0, 2)), nil)
 	r.mirror(starts, MirrorStored)
 	r.wantPositions(2, 8, 1)
+}
+
+// logOlderCopy logs the record with which releases before 0.4.0 stored the offsets of a source.
+func (r *rig) logOlderCopy(offsets ...Offset) {
+	r.do(func(l *Leader) {
+		c := copyOf(offsets...)
+		l.logCopies(c, recordMirrorCommit, l.dueOffsets(c), MirrorStored, func(MirrorOutcome) {})
+	})
+	r.replicate()
 }

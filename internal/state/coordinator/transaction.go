@@ -234,7 +234,7 @@ func (l *Leader) tryGrant(who Caller, r txn.GrantRequest, contents uint64, reply
 	add := l.transactionRecord(recordAdd, t)
 	add.number = l.nextNumber()
 	add.participants = added
-	add.tracked, add.contents = l.tracksUse(), contents
+	add.tracked, add.contents = true, contents
 	return l.logChange(add, growth, func(err error) {
 		if err != nil {
 			reply(0, err)

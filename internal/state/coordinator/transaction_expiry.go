@@ -73,7 +73,7 @@ func (l *Leader) idleIDs(ids ownerIDs, age time.Duration) iter.Seq[*storedTransa
 
 func (l *Leader) logForget(t *storedTransaction, done func(error)) error {
 	forget := logRecord{kind: recordForget, group: t.id, time: t.used}
-	forget.tracked = l.tracksUse()
+	forget.tracked = true
 	return l.logChange(forget, 0, done)
 }
 

@@ -24,11 +24,6 @@ type transactionFields struct {
 	contents uint64 // of recordAdd; see [Leader.Begin]
 }
 
-func (l *Leader) tracksUse() bool {
-	tracks := l.machine.cfg.TracksUse
-	return tracks != nil && tracks()
-}
-
 // ofTransactionalID reports whether the group id of a record is a transactional id.
 func (k recordKind) ofTransactionalID() bool { return k >= recordInit && k <= recordForget }
 

@@ -12,10 +12,10 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// track lets the leader write tracked records, and collects its notices.
+// track collects the leader's notices.
 func (r *rig) track() *[]Notice {
 	notices := new([]Notice)
-	r.leader.cfg.TracksUse, r.leader.cfg.Report = func() bool { return true }, func(n Notice) { *notices = append(*notices, n) }
+	r.leader.cfg.Report = func(n Notice) { *notices = append(*notices, n) }
 	return notices
 }
 
@@ -73,26 +73,21 @@ func TestCommitOfAForgottenIDIsFenced(t *testing.T) {
 }
 
 func TestOtherContentsAreNoRepetition(t *testing.T) {
-	for format, want := range map[byte]error{transactionsFormat: errState, trackedFormat: command.ErrOtherContents} {
-		r := newRig(t)
-		if format == trackedFormat {
-			r.track()
-		}
-		p := must(r, r.startInit(txn.NoProducer))
-		begun, done := await[txn.Number](t)
-		r.do(func(l *Leader) {
-			l.Begin(alice, txn.GrantRequest{ID: "t", Producer: p, Participants: []txn.Participant{partitionA}}, 7, done)
-		})
-		must(r, begun)
-		must(r, r.startEnd(p, commitV2))
-		wantEqual(r, r.leader.Checkpoint(nil)[0], format)
-		r.failover()
-		for contents, want := range map[uint64]error{0: errState, 7: errState, 8: want} {
-			abort := EndRequest{ID: "t", Producer: p, RaiseEpoch: true, Whole: true, Contents: contents}
-			r.want(r.write(func(l *Leader, done func(error)) {
-				l.EndTransaction(alice, abort, func(_ txn.Producer, err error) { done(err) })
-			}), want)
-		}
+	r := newRig(t)
+	p := must(r, r.startInit(txn.NoProducer))
+	begun, done := await[txn.Number](t)
+	r.do(func(l *Leader) {
+		l.Begin(alice, txn.GrantRequest{ID: "t", Producer: p, Participants: []txn.Participant{partitionA}}, 7, done)
+	})
+	must(r, begun)
+	must(r, r.startEnd(p, commitV2))
+	wantEqual(r, r.leader.Checkpoint(nil)[0], trackedFormat)
+	r.failover()
+	for contents, want := range map[uint64]error{0: errState, 7: errState, 8: command.ErrOtherContents} {
+		abort := EndRequest{ID: "t", Producer: p, RaiseEpoch: true, Whole: true, Contents: contents}
+		r.want(r.write(func(l *Leader, done func(error)) {
+			l.EndTransaction(alice, abort, func(_ txn.Producer, err error) { done(err) })
+		}), want)
 	}
 }
 

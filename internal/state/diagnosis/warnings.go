@@ -142,10 +142,9 @@ func OfCertificate(node, warning string) Finding {
 	return nodeFinding(Certificate, node, time.Time{}, node+": "+warning, Step{})
 }
 
-// OfIgnoredGroups returns the warning for a node that accepts tokens or sends dead letters without regard to groups. During an upgrade it
-// returns none, because a groups_claim would then refuse the logins.
+// OfIgnoredGroups returns the warning for a node that accepts tokens or sends dead letters without regard to groups.
 func OfIgnoredGroups(cat *metadata.Catalog, node string) []Finding {
-	if !cat.Supports(metadata.GroupACLs) || !cat.ACLs().DeniesGroups() {
+	if !cat.ACLs().DeniesGroups() {
 		return nil
 	}
 	return []Finding{nodeFinding(GroupDeniesIgnored, node, time.Time{},

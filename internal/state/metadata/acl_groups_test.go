@@ -25,11 +25,6 @@ func (r *rig) registerMember(id uint64, user uint32, groups acl.Groups) Result {
 	return r.do(&Command{Operation: wire.OpRegister, Client: wire.U128{Lo: id}, User: user, Secret: secret, Groups: groups})
 }
 
-func TestGroupsNeedTheClusterVersion(t *testing.T) {
-	r := newOlderQueueRig(t)
-	checkCode(t, r.registerMember(9, 1, groupsOf(t)), wire.ErrFeatureUnavailable)
-}
-
 func TestRenameKeepsTheDeniesOfGroups(t *testing.T) {
 	r := newOlderQueueRig(t)
 	r.addACLs("deny Group:a read topic shop.orders", "deny Group:b read topic shop.new", "deny Group:c read topic shop.newer")

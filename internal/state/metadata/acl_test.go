@@ -111,9 +111,6 @@ func TestAuthorize(t *testing.T) {
 }
 
 func TestACLsAreStoredAndDeleted(t *testing.T) {
-	old, _ := newRig(t, Config{})
-	checkCode(t, old.createACLs(RootUser, parseACL("allow a read topic t")), wire.ErrFeatureUnavailable)
-
 	r, root := newACLRig(t)
 	mirrored := parseACL("allow ghost read topic shop... 10.0.0.1")
 	mirrored.Origin = 3

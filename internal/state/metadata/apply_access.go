@@ -70,7 +70,7 @@ func (c *change) checkRename(s *Stream, before ...*Topic) wire.ErrorCode {
 			if !c.mayChangeACLs() {
 				return wire.ErrUnauthorized
 			}
-			if c.catalog.Supports(GuardedRenames) && !c.catalog.keepsDenies(t.Kafka.Name, now.Kafka.Name) {
+			if c.catalog.Supports(v13GuardedRenames) && !c.catalog.keepsDenies(t.Kafka.Name, now.Kafka.Name) {
 				return command.ErrRenameLiftsRevocation
 			}
 			otherACLs = true
@@ -84,7 +84,7 @@ func (c *change) checkRename(s *Stream, before ...*Topic) wire.ErrorCode {
 
 // keepsDenies reports whether every deny on a topic's Kafka name has a counterpart on another name.
 func (c *Catalog) keepsDenies(name, other string) bool {
-	if !c.Supports(GroupACLs) {
+	if !c.Supports(v15GroupACLs) {
 		return c.acls.KeepsUserDenies(acl.Topic, name, other)
 	}
 	return c.acls.KeepsDenies(acl.Topic, name, other)
@@ -128,7 +128,7 @@ func (c *change) allowedGroup(t *Topic, group wire.Identifier) bool {
 // leaveForbiddenGroups removes a user's sessions from the consumer groups that it may no longer join. They could not leave by
 // themselves, and would keep their partitions from the other members.
 func (c *change) leaveForbiddenGroups(user uint32) {
-	if !c.catalog.Supports(StrictAccess) {
+	if !c.catalog.Supports(v8StrictAccess) {
 		return
 	}
 	for _, client := range c.sessions.ofUser(user) {

@@ -15,9 +15,7 @@ func (r *rig) ensureUser(name string) Result {
 func TestExternalUsersAreCreatedOnceAndRestored(t *testing.T) {
 	r, _ := newRig(t, Config{})
 	name := strings.Repeat("名", 85)
-	r.raise(ExternalUsers.Version() - 1)
-	checkCode(t, r.ensureUser(name), wire.ErrFeatureUnavailable)
-	r.raise(ExternalUsers.Version())
+	r.raise(v11ExternalUsers.Version())
 	checkCode(t, r.ensureUser(name+"a"), wire.ErrInvalidCommand)
 	for _, name := range []string{name, name, "iggy"} {
 		checkCode(t, r.ensureUser(name), 0)
@@ -38,9 +36,7 @@ func TestExternalUsersAreCreatedOnceAndRestored(t *testing.T) {
 	restore := func() Result {
 		return target.do(&Command{Operation: OpRestoreUser, Body: (&RestoreUser{*backup.UserByName(name)}).Append(nil)})
 	}
-	target.raise(ExternalUsers.Version() - 1)
-	checkCode(t, restore(), wire.ErrFeatureUnavailable)
-	target.raise(ExternalUsers.Version())
+	target.raise(v11ExternalUsers.Version())
 	checkCode(t, restore(), 0)
 	if u := target.checkRestorable().Catalog().UserByName(name); u == nil || !u.External() {
 		t.Errorf("restored %+v", u)
@@ -55,9 +51,9 @@ func TestScramCreatesAUserOnlyWithThePermissionAndTheVersion(t *testing.T) {
 		o := &AlterScram{Actor: r.actor(by), User: "new", Changes: []ScramChange{{credential.ScramSHA256, stored}}}
 		return r.do(&Command{Operation: OpAlterScram, Body: o.Append(nil)})
 	}
-	r.raise(ExternalUsers.Version() - 1)
+	r.raise(v11ExternalUsers.Version() - 1)
 	checkCode(t, upsert(RootUser), wire.ErrResourceNotFound)
-	r.raise(ExternalUsers.Version())
+	r.raise(v11ExternalUsers.Version())
 	checkCode(t, upsert(1), wire.ErrUnauthorized)
 	for range 2 {
 		checkCode(t, upsert(RootUser), 0)

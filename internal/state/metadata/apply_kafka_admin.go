@@ -74,7 +74,7 @@ func (o *ConfigureKafkaTopic) Result(t *Topic) *Topic {
 // AlterScram is the body of [OpAlterScram]. Only the root user may change the credentials of the root user. An unknown user is
 // created as an external one.
 //
-// From version [SinglePassword] on, it also removes the password hash and the credentials that were derived from that password. The
+// From version 14 on, it also removes the password hash and the credentials that were derived from that password. The
 // explicit credential of another mechanism stays, as in Kafka. If root would be left without any, the result is [wire.ErrCannotDeleteUser].
 type AlterScram struct {
 	Actor   Actor
@@ -115,7 +115,7 @@ func (o *AlterScram) decode(r *reader) {
 func (o *AlterScram) apply(c *change) wire.ErrorCode {
 	c.actAs(o.Actor)
 	u, code := c.other(wire.Name(o.User))
-	if code == wire.ErrResourceNotFound && c.catalog.Supports(ExternalUsers) { // the permission has been checked
+	if code == wire.ErrResourceNotFound && c.catalog.Supports(v11ExternalUsers) { // the permission has been checked
 		u, code = c.newExternalUser(o.User)
 	}
 	if code != 0 {
@@ -150,7 +150,7 @@ func (o *AlterScram) deletesMissing(u *User) bool {
 // result returns a [User.PasswordHash] with the changes applied.
 func (o *AlterScram) result(c *Catalog, hash string) string {
 	replace := credential.ReplaceScram
-	if c.Supports(SinglePassword) {
+	if c.Supports(v14SinglePassword) {
 		hash = credential.OnlyExplicitScram(hash)
 		replace = credential.SetExplicitScram
 	}
@@ -158,27 +158,4 @@ func (o *AlterScram) result(c *Catalog, hash string) string {
 		hash = replace(hash, change.Mechanism, change.Stored)
 	}
 	return hash
-}
-
-// KeepsOldPassword reports whether the user's password would outlive the changes, because the cluster version is too low.
-func (o *AlterScram) KeepsOldPassword(c *Catalog) bool {
-	u := c.UserByName(o.User)
-	if u == nil || c.Supports(SinglePassword) || o.deletesMissing(u) {
-		return false
-	}
-	untouched := u.PasswordHash
-	for _, change := range o.Changes {
-		untouched = credential.ReplaceScram(untouched, change.Mechanism, "")
-	}
-	return credential.HasDerived(untouched)
-}
-
-// precheck refuses a user that some nodes could not decode, or whose password they could not verify.
-func (o *RestoreUser) precheck(m *Machine, _ *Command) error {
-	hash := o.User.PasswordHash
-	if hash != credential.WithoutScram(hash) && !m.current.Supports(KafkaAdmin) || o.User.External() && !m.current.Supports(ExternalUsers) ||
-		o.User.ReusedID && !m.current.Supports(LastingRevocations) {
-		return &StatusError{Code: wire.ErrFeatureUnavailable}
-	}
-	return nil
 }

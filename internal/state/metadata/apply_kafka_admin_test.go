@@ -9,7 +9,7 @@ import (
 
 func TestConfigureKafkaTopicDetectsAConcurrentChange(t *testing.T) {
 	r, _ := newRig(t, Config{})
-	r.raise(KafkaAdmin.Version() - 1)
+	r.raise(10 - 1)
 	admin := r.actor(RootUser)
 	checkCode(t, r.createKafkaTopic(admin, "t"), 0)
 	topic := r.m.Catalog().KafkaTopic("t")
@@ -18,8 +18,7 @@ func TestConfigureKafkaTopicDetectsAConcurrentChange(t *testing.T) {
 			Settings: opt(KafkaRetentionBytes, bytes)}
 		return r.do(&Command{Operation: OpConfigureKafkaTopic, Body: o.Append(nil)})
 	}
-	checkCode(t, configure(admin, "1"), wire.ErrFeatureUnavailable)
-	r.raise(KafkaAdmin.Version())
+	r.raise(10)
 	checkCode(t, configure(Actor{User: RootUser, CreatedAt: 99}, "2"), wire.ErrUnauthorized)
 	checkCode(t, configure(admin, "3"), 0)
 	checkCode(t, configure(admin, "4"), wire.ErrTransientNotAccepted)
@@ -30,7 +29,7 @@ func TestConfigureKafkaTopicDetectsAConcurrentChange(t *testing.T) {
 
 func TestScramCredentialsAreBackedUp(t *testing.T) {
 	r, root := newRig(t, Config{})
-	r.raise(KafkaAdmin.Version())
+	r.raise(10)
 	root.must(&wire.CreateUser{Username: "alice", Password: "password", Status: wire.UserActive})
 	stored := credential.UnknownScram(credential.ScramSHA256, make([]byte, 16)).String()
 	o := &AlterScram{Actor: r.actor(RootUser), User: "alice", Changes: []ScramChange{{credential.ScramSHA256, stored}}}
@@ -44,9 +43,7 @@ func TestScramCredentialsAreBackedUp(t *testing.T) {
 	restore := func() Result {
 		return target.do(&Command{Operation: OpRestoreUser, Body: (&RestoreUser{*backup.UserByName("alice")}).Append(nil)})
 	}
-	target.raise(KafkaAdmin.Version() - 1)
-	checkCode(t, restore(), wire.ErrFeatureUnavailable)
-	target.raise(KafkaAdmin.Version())
+	target.raise(10)
 	checkCode(t, restore(), 0)
 	hash := target.checkRestorable().Catalog().UserByName("alice").PasswordHash
 	if got, _ := credential.FindScram(hash, credential.ScramSHA256); got.String() != stored {
@@ -57,7 +54,7 @@ func TestScramCredentialsAreBackedUp(t *testing.T) {
 // Nodes of older releases apply the same entries, and old logs are replayed.
 func TestAlterScramEndsThePasswordOnlyWithItsVersion(t *testing.T) {
 	r, root := newRig(t, Config{})
-	r.raise(SinglePassword.Version() - 1)
+	r.raise(v14SinglePassword.Version() - 1)
 	root.must(&wire.CreateUser{Username: "alice", Password: "password", Status: wire.UserActive})
 	before := r.m.Catalog().UserByName("alice")
 	stored := credential.UnknownScram(credential.ScramSHA256, make([]byte, 16)).String()
@@ -66,7 +63,7 @@ func TestAlterScramEndsThePasswordOnlyWithItsVersion(t *testing.T) {
 	if u := r.m.Catalog().UserByName("alice"); u.PasswordHash != before.PasswordHash+" "+stored || u.Revision != before.Revision {
 		t.Errorf("before the version: %+v", u)
 	}
-	r.raise(SinglePassword.Version())
+	r.raise(v14SinglePassword.Version())
 	checkCode(t, r.server(OpAlterScram, o), 0)
 	u := r.checkRestorable().Catalog().UserByName("alice")
 	if u.PasswordHash != " "+stored+" SCRAM-SHA-256$explicit" || u.Revision != r.index {
@@ -76,7 +73,7 @@ func TestAlterScramEndsThePasswordOnlyWithItsVersion(t *testing.T) {
 
 func TestRotationOfRootAppliesOnce(t *testing.T) {
 	r, _ := newRig(t, Config{})
-	r.raise(RecordedRotations.Version())
+	r.raise(v14RecordedRotations.Version())
 	root := func() User { return *r.m.Catalog().UserByID(RootUser) }
 	revision := root().Revision
 	checkCode(t, r.server(OpRotateRoot, &RotateRoot{PasswordHash: "replaced since", Current: true}), 0)
@@ -98,9 +95,7 @@ func TestRotationOfRootAppliesOnce(t *testing.T) {
 func TestAddRootScramCannotUndoAPasswordChange(t *testing.T) {
 	r, _ := newRig(t, Config{})
 	o := &AddRootScram{Before: rootHash, After: rootHash + " " + credential.UnknownScram(credential.ScramSHA256, make([]byte, 16)).String()}
-	r.raise(SinglePassword.Version() - 1)
-	checkCode(t, r.server(OpAddRootScram, o), wire.ErrFeatureUnavailable)
-	r.raise(SinglePassword.Version())
+	r.raise(v14SinglePassword.Version())
 	revision := r.m.Catalog().UserByID(RootUser).Revision
 	checkCode(t, r.server(OpAddRootScram, o), 0)
 	if u := r.checkRestorable().Catalog().UserByID(RootUser); u.PasswordHash != o.After || u.Revision != revision {

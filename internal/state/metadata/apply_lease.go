@@ -36,7 +36,7 @@ func verifierOf(secret BindSecret) [sha256.Size]byte {
 // Verify reports whether secret is the lease's bind secret, in constant time. No secret matches the zero Lease.
 func (l *Lease) Verify(secret BindSecret) bool { return l.matches(verifierOf(secret)) }
 
-// MarkForwarded records in a new lease that its client is given a roster of one node. It requires [ForwardedSessions].
+// MarkForwarded records in a new lease that its client is given a roster of one node.
 func (l *Lease) MarkForwarded() { l.Verifier = complement(l.Verifier) }
 
 // Forwarded reports whether the lease is marked, given its bind secret.

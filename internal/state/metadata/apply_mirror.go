@@ -25,7 +25,7 @@ func (o *PutMirror) apply(c *change) wire.ErrorCode {
 		return command.ErrMirrorExists
 	case old != nil:
 		same := next.Topics == old.Topics && next.ExcludeTopics == old.ExcludeTopics
-		next.Completed, next.Reselected = old.Completed && same, old.Reselected || !same && c.catalog.Supports(CompletedMirrors)
+		next.Completed, next.Reselected = old.Completed && same, old.Reselected || !same && c.catalog.Supports(v12CompletedMirrors)
 		next.Promoted, mirrors[slices.Index(mirrors, old)] = old.Promoted, &next
 	case len(mirrors) >= MaxMirrors:
 		return command.ErrTooManyMirrors
@@ -87,13 +87,13 @@ func (o *DeleteMirror) apply(c *change) wire.ErrorCode {
 			return command.ErrMirrorConflict
 		}
 		ordinary := *t
-		if c.catalog.Supports(RememberedSources) {
+		if c.catalog.Supports(v12RememberedSources) {
 			ordinary.PromotedFrom = deleted.SourceCluster
 		}
 		c.putTopicMirror(&ordinary, nil)
 	}
 	var origin uint64
-	if c.catalog.Supports(RememberedSources) {
+	if c.catalog.Supports(v12RememberedSources) {
 		origin = sourceOrigin(deleted.SourceCluster)
 	}
 	c.catalog.acls = replaceOrigins(c.catalog.acls, origin, func(b acl.Binding) bool { return b.Origin == o.ID })

@@ -145,7 +145,7 @@ func (o *CopyACLs) apply(c *change) wire.ErrorCode {
 // source would have no effect here. A deny stays the user's.
 func (c *Catalog) MirrorAdopts(b acl.Binding) bool {
 	origin := c.acls.OriginOf(b)
-	return c.Supports(LastingRevocations) && b.Permission == acl.Allow && (origin == 0 || origin&sourceOriginFlag != 0)
+	return c.Supports(v12LastingRevocations) && b.Permission == acl.Allow && (origin == 0 || origin&sourceOriginFlag != 0)
 }
 
 // sourceOriginFlag marks the origin of a binding whose mirror has been deleted. No mirror's id has it.
@@ -162,7 +162,7 @@ func sourceOrigin(cluster string) uint64 {
 
 // CopiedFromSourceOf reports whether the bindings with an origin were copied by m, or by another mirror of its source, even a deleted one.
 func (c *Catalog) CopiedFromSourceOf(m *Mirror, origin uint64) bool {
-	if origin == m.ID || origin == 0 || m.SourceCluster == "" || !c.Supports(RememberedSources) {
+	if origin == m.ID || origin == 0 || m.SourceCluster == "" || !c.Supports(v12RememberedSources) {
 		return origin == m.ID
 	}
 	if other := c.MirrorByID(origin); other != nil {

@@ -23,7 +23,7 @@ type Target struct {
 	Manual bool
 	// Discard replaces the group by an empty one on Voters. Its messages and offsets are lost.
 	Discard bool
-	// Order lists Voters as a Kafka client did. It needs [AssignedReplicas]. Either all targets of an operation have one, or none.
+	// Order lists Voters as a Kafka client did. Either all targets of an operation have one, or none.
 	Order []uint8
 }
 
@@ -108,7 +108,7 @@ func (o *SetTargets) apply(c *change) wire.ErrorCode {
 		if t.Manual {
 			p.pinned = c.index
 		}
-		if len(t.Order) > 0 && t.Group.IsPartition() && c.catalog.Supports(AssignedReplicas) {
+		if len(t.Order) > 0 && t.Group.IsPartition() && c.catalog.Supports(v11AssignedReplicas) {
 			p.order = string(t.Order)
 		}
 		edit.put(t.Group, p)

@@ -24,9 +24,6 @@ type QueueChange interface {
 // has a reason. A change that it refuses must not be proposed. denial explains [wire.ErrUnauthorized].
 // With groupsMatch, as in [Catalog.DeadLetterTarget], it also refuses dead letters that the ACLs of groups would stop.
 func (c *Catalog) PreviewQueueChange(o QueueChange, by Subject, groupsMatch bool) (changes bool, denial *Check, err error) {
-	if !c.Supports(ShareGroups) {
-		return false, nil, command.Refusef(wire.ErrFeatureUnavailable, "a queue %s", NeedsUpgrade)
-	}
 	h := header{op: o.Operation(), address: by.Address, groups: by.Groups}
 	preview := change{header: h, index: c.index + 1, time: c.time, catalog: *c, groupsMatch: groupsMatch}
 	err = o.execute(&preview)
@@ -142,7 +139,7 @@ func (o *PutQueue) execute(c *change) error {
 
 // checkDeadLetterReaders refuses a queue that could not send the dead letters of one of its topics because of their readers.
 func (c *change) checkDeadLetterReaders(q *Queue) error {
-	if !c.catalog.Supports(QueueIsolation) {
+	if !c.catalog.Supports(v12QueueIsolation) {
 		return nil
 	}
 	for t := range c.catalog.QueueTopics(q) {
@@ -298,34 +295,6 @@ func (o *DeleteQueue) execute(c *change) error {
 // RestoreQueue is the body of [OpRestoreQueue]: a queue of a backup, whose topics have been restored. Its subscriptions start at the
 // earliest message. A queue of the same owner that exists already keeps its configs, so it must allow delays if the backup's does.
 type RestoreQueue struct{ Queue Queue }
-
-// CheckRestoredQueue refuses the body of an [OpRestoreQueue] that some node could not decode, or would not honor. It leaves a malformed
-// one to the commit.
-func (c *Catalog) CheckRestoredQueue(body []byte) error {
-	var o RestoreQueue
-	if decodeBody(body, o.decode) != nil {
-		return nil
-	}
-	return o.checkVersion(c)
-}
-
-func (o *RestoreQueue) checkVersion(c *Catalog) error {
-	if o.Queue.hasGrant() && !c.Supports(LastingQueues) {
-		return command.Refusef(wire.ErrFeatureUnavailable, "a queue whose dead-letter topic was set by a deleted user %s", NeedsUpgrade)
-	}
-	if o.Queue.senderHasGroups && !c.Supports(GroupACLs) {
-		return command.Refusef(wire.ErrFeatureUnavailable, "a queue whose dead-letter topic was set by a user with groups %s", NeedsUpgrade)
-	}
-	return c.checkQueueConfigs(o.Queue.Configs)
-}
-
-// precheck repeats [Catalog.CheckRestoredQueue], because an older node forwards the body without it.
-func (o *RestoreQueue) precheck(m *Machine, _ *Command) error {
-	if o.checkVersion(m.current) != nil {
-		return &StatusError{Code: wire.ErrFeatureUnavailable}
-	}
-	return nil
-}
 
 func (o *RestoreQueue) apply(c *change) wire.ErrorCode {
 	next := o.Queue

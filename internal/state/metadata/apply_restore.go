@@ -109,9 +109,9 @@ type RestoreTopic struct {
 	Stream Stream
 	// Topic is nil for a stream without any. One that is there gets these options. See also [OptPaused] and [OptReplaces].
 	Topic *Topic
-	// AfterTerm is a term that the original partitions had reached. The new ones begin in a later one. It needs [ImportedObjects]; 0 = none.
+	// AfterTerm is a term that the original partitions had reached. The new ones begin in a later one. 0 = none.
 	AfterTerm uint32
-	// FormerNames are the [Catalog.FormerKafkaNames] of the topic. They need [GuardedRenames]. Those that are taken are skipped.
+	// FormerNames are the [Catalog.FormerKafkaNames] of the topic. Those that are taken are skipped.
 	FormerNames []string
 
 	layout layout
@@ -127,7 +127,7 @@ func (o *RestoreTopic) append(dst []byte) []byte {
 	dst = appendText(le.AppendUint32(dst, o.Stream.ID), o.Stream.Name)
 	dst = appendFlag(le.AppendUint64(dst, o.Stream.CreatedAt), o.Topic != nil)
 	if o.Topic != nil {
-		dst = appendTopic(dst, o.Topic, Restorable.Version())
+		dst = appendTopic(dst, o.Topic, v6Restorable.Version())
 	}
 	dst = o.layout.append(dst)
 	if o.hasKafkaPart() {
@@ -142,7 +142,7 @@ func (o *RestoreTopic) append(dst []byte) []byte {
 	return dst
 }
 
-// hasKafkaPart reports whether the topic has Kafka state that its name does not imply. Without it, older releases can read the body.
+// hasKafkaPart reports whether the topic has Kafka state that its name does not imply.
 func (o *RestoreTopic) hasKafkaPart() bool {
 	t := o.Topic
 	return t != nil && t.Kafka.Name != "" &&
@@ -151,7 +151,7 @@ func (o *RestoreTopic) hasKafkaPart() bool {
 
 func (o *RestoreTopic) decode(r *reader) {
 	d := restored{index: math.MaxUint64, catalog: newCatalog()}
-	d.catalog.version = Restorable.Version()
+	d.catalog.version = v6Restorable.Version()
 	before := int64(-1)
 	o.Stream = Stream{ID: r.U32(), Name: r.name(), CreatedAt: r.U64()}
 	d.ascending(r, "stream", o.Stream.ID, &before, maxStreams)
@@ -184,8 +184,7 @@ func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
 	if o.Topic == nil {
 		return nil
 	}
-	if o.hasKafkaPart() && !m.current.Supports(KafkaTopics) || o.Topic.ID >= m.current.topicIDLimit() ||
-		o.AfterTerm != 0 && !m.current.Supports(ImportedObjects) || len(o.FormerNames) > 0 && !m.current.Supports(GuardedRenames) {
+	if o.Topic.ID >= m.current.topicIDLimit() {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
 	if o.Topic.CachesWrites() && !m.current.Supports(DurableTopics) {
@@ -195,7 +194,7 @@ func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
 		return err
 	}
 	o.addDefaultDurability(m)
-	if factor, set := o.Topic.ExplicitFactor(); set && (factor > m.NodeCount() || !m.current.Supports(Elastic)) { // another cluster size
+	if factor, set := o.Topic.ExplicitFactor(); set && factor > m.NodeCount() { // another cluster size
 		o.Topic.Explicit = o.Topic.Explicit.Set(OptReplicationFactor, wire.Uint32Value(uint32(m.NodeCount())))
 	}
 	o.layout = m.planTopic(o.Topic.Name, o.Topic.Explicit, uint32(len(o.Topic.Partitions)))
@@ -249,7 +248,7 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 		return wire.ErrTopicNameAlreadyExists
 	case t.ReadOnly():
 		return command.ErrMirrorTopic
-	case o.Topic.PauseID() != "" && c.catalog.Supports(ExchangedTopics):
+	case o.Topic.PauseID() != "" && c.catalog.Supports(v15ExchangedTopics):
 		return o.pause(c, s, t)
 	case t.Tiered() && !o.Topic.Tiered(): // that would delete the offloaded messages
 		return wire.ErrInvalidOptionValue

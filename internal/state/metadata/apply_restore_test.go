@@ -67,7 +67,6 @@ func TestRestoredCatalog(t *testing.T) {
 	first, _ := from.Topic(wire.ID(0), wire.ID(0))
 	first.TopicByID(0).Partitions[1].First = 77
 	r, root := newRig(t, Config{})
-	check(t, r.do(&Command{Operation: OpRestoreTopic, Body: (&RestoreTopic{Stream: *from.StreamByID(0)}).Append(nil)}), "status 5")
 	newest(r)
 	putBack(r, from, (*Topic).Unlimited)
 	if c, _ := r.m.Catalog().Topic(wire.Name("a"), wire.Name("z")); c.Topic(wire.Name("z")).Config.MaxTopicSize != wire.Unlimited {

@@ -121,9 +121,9 @@ func TestLimitOfPartitions(t *testing.T) {
 	r, root := newRig(t, Config{PartitionsMax: 5})
 	check(t, root.do(&wire.CreateStream{Name: "s"}), "")
 	check(t, root.do(&wire.CreateTopic{Stream: wire.ID(0), Name: "a", PartitionsCount: 3}), "")
-	check(t, root.do(&wire.CreateTopic{Stream: wire.ID(0), Name: "b", PartitionsCount: 3}), "status 2015")
+	check(t, root.do(&wire.CreateTopic{Stream: wire.ID(0), Name: "b", PartitionsCount: 3}), "status 2022")
 	check(t, root.do(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 2}), "")
-	check(t, root.do(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "status 2015")
+	check(t, root.do(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "status 2022")
 	check(t, root.do(&wire.DeletePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "")
 	check(t, root.do(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "")
 	if n := r.m.Catalog().PartitionCount(); n != 5 {
@@ -145,7 +145,7 @@ func TestLimitOfPartitionsCountsProposedCommands(t *testing.T) {
 	if !errors.Is(second.Err, replica.ErrNotAdmitted) { // the first might have failed
 		t.Errorf("the second command: got %v, want a retry", second.Err)
 	}
-	check(t, *create(other, "b", 3), "status 2015")
+	check(t, *create(other, "b", 3), "status 2022")
 
 	create(root, "a", 2) // fails when it is applied, and releases its partitions
 	r.settle()

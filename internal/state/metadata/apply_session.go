@@ -33,9 +33,6 @@ func (m *Machine) newRegister(cmd *Command) (operation, error) {
 	if len(cmd.Body) == 0 {
 		return o, nil
 	}
-	if !m.current.Supports(LeasedSessions) {
-		return nil, &StatusError{Code: wire.ErrFeatureUnavailable}
-	}
 	return o, decodeBody(cmd.Body, o.lease.decode)
 }
 

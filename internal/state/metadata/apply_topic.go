@@ -189,7 +189,7 @@ func (o *updateTopic) precheck(m *Machine, cmd *Command) error {
 	if _, t := m.current.Topic(o.stream, o.topic); t != nil && !o.patch.fits(t, m.current.version) {
 		return &StatusError{Code: wire.ErrInvalidTopicSize}
 	}
-	return cmp.Or(m.checkKafkaPin(o.patch.explicit), m.checkFactorChange(cmd, before, &o.patch))
+	return m.checkFactorChange(cmd, before, &o.patch)
 }
 
 func (o *updateTopic) apply(c *change) wire.ErrorCode {
@@ -401,7 +401,7 @@ func (o *deletePartitions) apply(c *change) wire.ErrorCode {
 	next := *t
 	// The capacity is cut with the length: the next append must not write where older catalogs still look.
 	next.Partitions = t.Partitions[:keep:keep]
-	if c.catalog.Supports(KafkaTopics) {
+	if c.catalog.Supports(v9KafkaTopics) {
 		next.Kafka.shrunk = c.index
 	}
 	c.resizeGroups(&next, len(t.Partitions))

@@ -14,7 +14,7 @@ func (c *change) checkTopic(t *Topic, op TopicOperation) wire.ErrorCode {
 		return command.ErrMirrorConflict
 	}
 	code := wire.StatusOf(t.Check(op))
-	if code == command.ErrImportPending && !c.catalog.Supports(ProtectedImports) {
+	if code == command.ErrImportPending && !c.catalog.Supports(v14ProtectedImports) {
 		return 0
 	}
 	return code

@@ -116,7 +116,7 @@ func (u *Update) precheck(m *Machine, cmd *Command) error {
 	if u.Scope == wire.ScopeTopic {
 		_, t = m.current.Topic(u.Target, u.Topic)
 	}
-	return cmp.Or(m.checkSettings(t, patch.topicOptions), m.checkKafkaPin(u.Set), m.checkFactorChange(cmd, t, &patch))
+	return cmp.Or(m.checkSettings(t, patch.topicOptions), m.checkFactorChange(cmd, t, &patch))
 }
 
 func (u *Update) apply(c *change) wire.ErrorCode {

@@ -40,7 +40,7 @@ func (c *change) other(id wire.Identifier) (*User, wire.ErrorCode) {
 
 // missingUser is the refusal of an operation on a user that does not exist.
 func (c *change) missingUser() wire.ErrorCode {
-	if c.catalog.Supports(StrictAccess) && !c.allowed(ClusterResource()) {
+	if c.catalog.Supports(v8StrictAccess) && !c.allowed(ClusterResource()) {
 		return wire.ErrUnauthorized
 	}
 	return wire.ErrResourceNotFound
@@ -99,7 +99,7 @@ func (o *createUser) precheck(m *Machine, cmd *Command) error { return m.refuseL
 
 // validName accepts every name of a certificate or token for an inactive user, which revokes them before their first login.
 func (o *createUser) validName(c *Catalog) bool {
-	return credential.ValidUsername(o.name) || !o.active && c.Supports(LastingRevocations) && credential.ValidExternalName(o.name)
+	return credential.ValidUsername(o.name) || !o.active && c.Supports(v12LastingRevocations) && credential.ValidExternalName(o.name)
 }
 
 func (o *createUser) check(c *change) wire.ErrorCode {
@@ -177,7 +177,7 @@ func (o *updateUser) apply(c *change) wire.ErrorCode {
 		next.Name = o.name
 	}
 	if o.hasActive {
-		if u.ID == RootUser && !o.active && c.catalog.Supports(StrictAccess) {
+		if u.ID == RootUser && !o.active && c.catalog.Supports(v8StrictAccess) {
 			return wire.ErrCannotChangePermissions
 		}
 		next.Active = o.active
@@ -349,7 +349,7 @@ func (o *createToken) precheck(m *Machine, cmd *Command) error {
 // displaced lists the expired tokens of a user that are removed to create this one.
 func (o *createToken) displaced(c *change, u *User) []*Token {
 	expired := slices.DeleteFunc(slices.Clone(u.tokens), func(t *Token) bool { return !t.Expired(c.time) })
-	if !c.catalog.Supports(StrictAccess) {
+	if !c.catalog.Supports(v8StrictAccess) {
 		return expired
 	}
 	slices.SortStableFunc(expired, func(a, b *Token) int { return cmp.Compare(a.ExpiryAt, b.ExpiryAt) })
@@ -412,7 +412,7 @@ func (o *deleteToken) apply(c *change) wire.ErrorCode {
 		return wire.ErrUnauthorized
 	}
 	t := u.Token(o.name)
-	if t == nil || t.Expired(c.time) && !c.catalog.Supports(StrictAccess) {
+	if t == nil || t.Expired(c.time) && !c.catalog.Supports(v8StrictAccess) {
 		return wire.ErrResourceNotFound
 	}
 	next := *u

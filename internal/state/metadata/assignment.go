@@ -250,7 +250,7 @@ func (p Partition) finishMove() Partition {
 	return p
 }
 
-// appendAssignment writes what a group has in a checkpoint from version [Elastic].
+// appendAssignment writes what a group has in a checkpoint from version 10.
 func (p *Partition) appendAssignment(dst []byte) []byte {
 	dst = p.appendOptionalFields(dst)
 	a := p.assigned

@@ -208,7 +208,7 @@ func (c *Catalog) checkTopicOrCluster(who Subject, action Action, r Resource) Ch
 	check, byACL := Check{Action: action, Resource: r}, Action{Operation: action.Operation}
 	cluster, topic := c.Authorize(who, byACL, ClusterResource()), c.Authorize(who, byACL, r)
 	switch {
-	case topic.Allowed(), topic.Reason == DeniedByACL && c.Supports(LastingRevocations):
+	case topic.Allowed(), topic.Reason == DeniedByACL && c.Supports(v12LastingRevocations):
 		check.Decision = topic
 	case cluster.Allowed(), cluster.Reason == DeniedByACL:
 		check.Decision = cluster

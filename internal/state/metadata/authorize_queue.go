@@ -57,7 +57,7 @@ func (c *Catalog) entrustedWithQueue(who Subject, name string) bool {
 	case ByRoot:
 		return true
 	case ByACL:
-		return !c.Supports(QueueIsolation) || c.acls.AllowsByName(c.ACLClient(who), acl.Read, group.Resource)
+		return !c.Supports(v12QueueIsolation) || c.acls.AllowsByName(c.ACLClient(who), acl.Read, group.Resource)
 	}
 	return false
 }
@@ -83,7 +83,7 @@ func (c *Catalog) mayExtendQueue(who Subject, reason Reason, q *Queue, t *Topic)
 func (c *change) mayFeedDeadLetterTopic(q *Queue) bool {
 	cat, name := &c.catalog, q.Settings.DeadLetterTopic
 	target, exempt := cat.deadLetterResource(name), cat.entrustedWithQueue(c.subject(), q.Name)
-	if cat.Supports(QueueIsolation) {
+	if cat.Supports(v12QueueIsolation) {
 		exempt = (exempt || cat.acceptsDeadLetters(name)) && cat.Authorize(c.subject(), ActionSend, target).Reason != DeniedByACL
 	}
 	return exempt || c.authorize(ActionSend, target)
@@ -100,7 +100,7 @@ func (c *Catalog) Denies(who Subject, action Action, t *Topic) bool {
 
 func (c *Catalog) deniesQueueTopic(who Subject, ref topicRef) bool {
 	_, t := c.Topic(wire.ID(ref.stream), wire.ID(ref.topic)) // a request's topic may be from an older catalog
-	return t != nil && c.Supports(QueueIsolation) && c.Denies(who, ActionPoll, t)
+	return t != nil && c.Supports(v12QueueIsolation) && c.Denies(who, ActionPoll, t)
 }
 
 // permits reports whether a user has a permission for a topic, and no ACL denies it reading the topic.

@@ -94,10 +94,7 @@ func (d *demand) after(earlier *demand) *demand {
 }
 
 func (m *Machine) checkDemand(o outlook, d *demand) error {
-	code := command.ErrPartitionsLimitReached
-	if !o.Supports(ResourceOptions) { // an older node would pass the newer code on to its client
-		code = wire.ErrTooManyPartitions
-	}
+	const code = command.ErrPartitionsLimitReached
 	limit := m.cfg.PartitionsMax
 	if limit > 0 && d.partitions > 0 && o.PartitionCount()+d.partitions > limit {
 		return &StatusError{Code: code, Cause: command.Refusef(code,

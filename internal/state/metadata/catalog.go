@@ -26,7 +26,7 @@ const maxKafkaTopicsPerStream = 1 << 20
 
 // topicIDLimit is above the id of every topic.
 func (c *Catalog) topicIDLimit() uint32 {
-	if c.Supports(LargeStreams) {
+	if c.Supports(v11LargeStreams) {
 		return maxKafkaTopicsPerStream
 	}
 	return maxTopicsPerStream
@@ -85,6 +85,9 @@ func (c *Catalog) Index() uint64 { return c.index }
 
 // Bootstrapped reports whether the root user and the ticket key exist. A node without them serves no logins.
 func (c *Catalog) Bootstrapped() bool { return c.bootstrapped }
+
+// InService reports whether a node may serve clients and start replicas: the root user exists, and the version is at least [Oldest].
+func (c *Catalog) InService() bool { return c.bootstrapped && c.version >= Oldest }
 
 // TicketKey is the cluster's key for tickets; all zero before the bootstrap.
 func (c *Catalog) TicketKey() *credential.TicketKey { return &c.ticketKey }
@@ -383,7 +386,7 @@ type User struct {
 	ID        uint32
 	Name      string
 	CreatedAt uint64 // µs since 1970; 1 for the root user, whose creation time is not recorded
-	// PasswordHash is the Argon2id PHC string. From version [KafkaAdmin] on, SCRAM credentials may follow it. An
+	// PasswordHash is the Argon2id PHC string. From version 10 on, SCRAM credentials may follow it. An
 	// external user has only those, if any, and so has root after [AlterScram].
 	PasswordHash string
 	// Active users may log in.

@@ -137,7 +137,7 @@ type Command struct {
 	Node uint8
 	// Address is the client's, which ACLs are matched against.
 	Address netip.Addr
-	// Groups are those of the client's token. They need [GroupACLs].
+	// Groups are those of the client's token.
 	Groups acl.Groups
 	// Pins must hold when the entry is applied.
 	Pins wire.Pins

@@ -24,8 +24,8 @@ type Compaction struct {
 	MinDirtyRatio   float64
 }
 
-// Compacts reports whether a topic of the catalog is compacted, and so requires keys.
-func (c *Catalog) Compacts(t *Topic) bool { return t.send.compacted && c.Supports(CompactedTopics) }
+// Compacted reports whether a topic of the catalog is compacted, and so requires keys.
+func (t *Topic) Compacted() bool { return t.send.compacted }
 
 // Compacted reports whether the cleanup policy includes compaction.
 func (k *KafkaTopic) Compacted() bool {

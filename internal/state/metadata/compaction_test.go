@@ -19,13 +19,7 @@ func TestCompactionOptions(t *testing.T) {
 	topic := func() *Topic { _, t := r.m.Catalog().Topic(shop, wire.ID(0)); return t }
 	compact := opt(KafkaCleanupPolicy, "compact")
 	root.must(&wire.CreateStream{Name: "shop"})
-	r.raise(CompactedTopics.Version() - 1)
-	checkCode(t, create(compact), wire.ErrFeatureUnavailable)
-	if stored := (&Topic{send: sendSettings{compacted: true}}); r.m.Catalog().Compacts(stored) {
-		t.Error("a topic is compacted before all nodes can do that")
-	}
-
-	r.raise(CompactedTopics.Version())
+	r.raise(Oldest)
 	for _, bad := range [][2]string{
 		{KafkaCleanupPolicy, "compact,"}, {KafkaCleanupPolicy, "keep"}, {KafkaMinDirtyRatio, "1.5"}, {KafkaMinDirtyRatio, "NaN"},
 		{KafkaDeleteRetention, "-1"}, {KafkaDeleteRetention, "1d"}, {KafkaSegmentAge, "0"}, {KafkaMaxCompactionLag, "0"},
@@ -35,7 +29,7 @@ func TestCompactionOptions(t *testing.T) {
 	checkCode(t, create(append(opt(wire.OptMessageExpiry, "1h"), compact...)), wire.ErrInvalidOptionValue)
 	checkCode(t, create(compact.Clone().Set(KafkaMinCompactionLag, wire.Uint64Value(5))), 0)
 	want := Compaction{DeleteRetention: 86400e6, MinLag: 5000, MaxLag: math.MaxUint64 / 1000 * 1000, SegmentAge: 604800e6, MinDirtyRatio: 0.5}
-	if got := topic(); !r.m.Catalog().Compacts(got) || got.Kafka.Compaction() != want || len(got.Explicit) != 0 || len(got.Options()) != 2 {
+	if got := topic(); !got.Compacted() || got.Kafka.Compaction() != want || len(got.Explicit) != 0 || len(got.Options()) != 2 {
 		t.Errorf("%+v with the options %v", got.Kafka.Compaction(), got.Options())
 	}
 

@@ -21,13 +21,8 @@ func (k *KafkaTopic) Codec() compressed.Codec {
 	return codec
 }
 
-// Compression returns the codec with which the server compresses the plain batches of a topic of the catalog.
-func (c *Catalog) Compression(t *Topic) compressed.Codec {
-	if !c.Supports(ServerCompression) {
-		return compressed.None
-	}
-	return t.send.codec
-}
+// SendCodec returns the codec with which the server compresses the plain batches of a topic of the catalog.
+func (t *Topic) SendCodec() compressed.Codec { return t.send.codec }
 
 // sendSettings are the settings that every send needs, parsed when a topic enters the catalog.
 type sendSettings struct {

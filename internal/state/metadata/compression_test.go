@@ -23,19 +23,13 @@ func TestCompressionOption(t *testing.T) {
 		for _, cat := range []*Catalog{r.m.Catalog(), exported} {
 			_, topic := cat.Topic(shop, wire.ID(0))
 			value, _ := topic.Options().Get(wire.OptCompressionType)
-			if got := cat.Compression(topic); got != codec || string(value.Data) != reported || topic.Config.Compression != wire.CompressionGzip {
+			if got := topic.SendCodec(); got != codec || string(value.Data) != reported || topic.Config.Compression != wire.CompressionGzip {
 				t.Errorf("the codec is %v, reported as %q, and the hint is %v; want %v", got, value.Data, topic.Config.Compression, codec)
 			}
 		}
 	}
 	root.must(&wire.CreateStream{Name: "shop"})
-	r.raise(ServerCompression.Version() - 1)
-	checkCode(t, create(option("zstd")), wire.ErrFeatureUnavailable)
-	if r.m.Catalog().Compression(&Topic{send: sendSettings{codec: compressed.Zstd}}) != compressed.None {
-		t.Error("a topic is compressed before all nodes can read that")
-	}
-
-	r.raise(ServerCompression.Version())
+	r.raise(Oldest)
 	for _, bad := range []string{"gzip", "snappy", "uncompressed", "zstd,lz4", "1", " "} {
 		checkCode(t, create(option(bad)), wire.ErrInvalidOptionValue)
 	}

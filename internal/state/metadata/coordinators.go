@@ -67,7 +67,7 @@ func (c *Catalog) appendCoordinators(dst []byte) []byte {
 	dst = appendFlag(dst, c.coordinators != nil)
 	for _, p := range c.coordinators {
 		dst = appendBytes(append(le.AppendUint64(le.AppendUint64(dst, p.CreatedAt), p.Created), p.Preferred), p.Members)
-		if c.Supports(Elastic) {
+		if c.Supports(v10Elastic) {
 			dst = p.appendAssignment(dst)
 		}
 	}
@@ -82,7 +82,7 @@ func (d *restored) coordinators(r *reader) {
 		d.catalog.coordinators = append(d.catalog.coordinators, Partition{
 			ID: id, CreatedAt: r.U64(), Created: d.entry(r, r.U64()), Preferred: r.U8(), Members: r.replicas("members"),
 		})
-		if d.catalog.Supports(Elastic) {
+		if d.catalog.Supports(v10Elastic) {
 			d.assignment(r, &d.catalog.coordinators[id])
 		}
 	}

@@ -4,15 +4,12 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/whippetmq/whippet/wire"
 )
 
 func TestCoordinatorsAreCreatedOnce(t *testing.T) {
 	r, _ := newRig(t, Config{Nodes: []uint8{0, 1, 2}})
 	create := func() Result { return r.do(&Command{Operation: OpCreateCoordinators}) }
-	checkCode(t, create(), wire.ErrFeatureUnavailable)
-	r.raise(KafkaGroups.Version())
+	r.raise(v9KafkaGroups.Version())
 	checkCode(t, create(), 0)
 	created := r.m.Catalog().Coordinators()
 	var preferred [3]int

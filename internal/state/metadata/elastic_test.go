@@ -29,7 +29,7 @@ func elasticRig(t testing.TB, nodes int, cfg Config) (*rig, *client) {
 
 func (r *rig) seed() {
 	r.t.Helper()
-	r.raise(Elastic.Version())
+	r.raise(v10Elastic.Version())
 	var seed SeedNodes
 	for _, id := range r.m.cfg.Nodes {
 		seed.Nodes = append(seed.Nodes, Node{ID: id, Name: fmt.Sprint("n", id), Zone: fmt.Sprint("z", id%3)})
@@ -96,8 +96,7 @@ func TestNodeLifecycle(t *testing.T) {
 		Host: "h", Advertised: "a", Ports: Ports{1, 2, 3, 4, 5, 6}, Kafka: []KafkaEndpoint{{"outside", "k:9092"}}, Configured: true,
 		PerNetwork: []NetworkAddress{{netip.MustParsePrefix("10.0.0.0/8"), "inner"}},
 	}}
-	check(t, r.server(OpAddNode, add), "status 5")
-	r.raise(Elastic.Version())
+	r.raise(v10Elastic.Version())
 	check(t, r.server(OpAddNode, add), "committed 2")
 	r.seed()
 	check(t, r.server(OpAddNode, add), "")
@@ -211,7 +210,7 @@ func TestTargetsAreConditionalOnTheEpoch(t *testing.T) {
 func TestDiscardedPartitionStaysMirrored(t *testing.T) {
 	r, _ := elasticRig(t, 3, Config{})
 	r.seed()
-	r.raise(Mirrors.Version())
+	r.raise(v11Mirrors.Version())
 	checkCode(t, r.createMirrorTopic(r.server(OpPutMirror, &PutMirror{testMirror("m")}).Index, "t", "", ""), 0)
 	old := r.mirrorTopic().Partitions[0]
 	discard := Target{Group: r.mirrorTopic().Ref(old), Voters: []uint8{1}, Preferred: 1, Discard: true}
@@ -244,7 +243,7 @@ func TestDiscardedGroupsGetDistinctIDs(t *testing.T) {
 func TestReplicationFactor(t *testing.T) {
 	r, root := elasticRig(t, 6, Config{})
 	root.topic("upgraded", 2)
-	r.raise(Elastic.Version() - 1)
+	r.raise(v10Elastic.Version() - 1)
 	update := &wire.UpdateTopic{Stream: wire.ID(0), Topic: wire.ID(0), Name: "upgraded", Options: opt("replication_factor", "2")}
 	check(t, root.do(update), "status 5")
 	r.seed()

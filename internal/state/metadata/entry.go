@@ -21,9 +21,9 @@ import (
 //	56  8  node time at admission, µs
 //	64     body, to the end
 //
-// Format 2, from version [ACLs] on, has the client's address before the body: 16 bytes, with IPv4 mapped to IPv6.
-// Format 3, from version [PinnedRequests] on, has two byte strings there instead: the address, which may be empty, and the pins.
-// Format 4, from version [GroupACLs] on, adds a third: the client's groups, as [acl.Groups.Encode] returns them.
+// Format 2, from version 11 on, has the client's address before the body: 16 bytes, with IPv4 mapped to IPv6.
+// Format 3, from version 12 on, has two byte strings there instead: the address, which may be empty, and the pins.
+// Format 4, from version 15 on, adds a third: the client's groups, as [acl.Groups.Encode] returns them.
 //
 // Texts and byte strings have a u32 length in front. The bodies are what the append methods in the apply files write.
 // CreateTopic and CreatePartitions are logged under 64 and 65, the values their replies carry, because they hold more than the client sent.

@@ -83,7 +83,7 @@ func (m *Machine) checkFactorChange(cmd *Command, t *Topic, p *optionPatch) erro
 	if factorOf(p.explicit) == 0 && !reset {
 		return nil
 	}
-	if c := m.current; !c.Supports(Elastic) || !c.table.Seeded() && len(m.proposer.members) > 1 {
+	if !m.current.table.Seeded() && len(m.proposer.members) > 1 {
 		return refuseOption(wire.ErrFeatureUnavailable, OptReplicationFactor)
 	}
 	if err := m.checkLayout(p.explicit); err != nil {

@@ -18,7 +18,7 @@ func (p Partition) FirstTerm() uint64 { return uint64(p.firstTerm) }
 
 // termAfter returns the first term of a partition that replaces p.
 func (c *change) termAfter(p Partition) uint32 {
-	if !c.catalog.Supports(RisingTerms) {
+	if !c.catalog.Supports(v11RisingTerms) {
 		return 0
 	}
 	seconds := (c.time - min(c.time, p.CreatedAt)) / 1_000_000
@@ -124,13 +124,13 @@ func (p *Partition) appendOptionalFields(dst []byte) []byte {
 // optionalFields returns the one that belongs to the assignment.
 func (d *restored) optionalFields(r *reader, p *Partition) *Recovery {
 	fields, known := r.U8(), uint8(hasPinned)
-	if p.ID != metadataID && d.catalog.Supports(RisingTerms) {
+	if p.ID != metadataID && d.catalog.Supports(v11RisingTerms) {
 		known |= hasFirstTerm
 	}
-	if p.ID != metadataID && d.catalog.Supports(AssignedReplicas) {
+	if p.ID != metadataID && d.catalog.Supports(v11AssignedReplicas) {
 		known |= hasOrder
 	}
-	if p.ID != metadataID && d.catalog.Supports(RecoveredGroups) {
+	if p.ID != metadataID && d.catalog.Supports(v12RecoveredGroups) {
 		known |= hasRecovery
 	}
 	if fields&^known != 0 {

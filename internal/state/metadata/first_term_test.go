@@ -29,14 +29,14 @@ func TestReplacedPartitionBeginsInAHigherTerm(t *testing.T) {
 			r, root := elasticRig(t, 3, Config{})
 			r.seed()
 			root.topic("a", 2)
-			for _, version := range []uint16{RisingTerms.Version() - 1, RisingTerms.Version(), RisingTerms.Version()} {
+			for _, version := range []uint16{v11RisingTerms.Version() - 1, v11RisingTerms.Version(), v11RisingTerms.Version()} {
 				r.raise(version)
 				before := r.topicNamed("a").Partitions[1]
 				replace(r, root)
 				for _, m := range []*Machine{r.m, r.checkRestorable()} {
 					p, _ := m.Catalog().Partition(0, 0, 1)
 					rose := p.FirstTerm() >= before.FirstTerm()+minElections
-					if p.Created == before.Created || rose != (version == RisingTerms.Version()) {
+					if p.Created == before.Created || rose != (version == v11RisingTerms.Version()) {
 						t.Errorf("version %d: the first term went from %d to %d", version, before.FirstTerm(), p.FirstTerm())
 					}
 				}
@@ -51,7 +51,7 @@ func TestReplacedPartitionBeginsInAHigherTerm(t *testing.T) {
 
 func TestSuccessorOfARenamedTopicBeginsInAHigherTerm(t *testing.T) {
 	r, root := elasticRig(t, 3, Config{})
-	r.raise(RenamedKafkaIDs.Version())
+	r.raise(v12RenamedKafkaIDs.Version())
 	root.topic("a", 1)
 	root.must(&wire.UpdateTopic{Stream: wire.ID(0), Topic: wire.Name("a"), Name: "old"})
 	if term := root.topic("a", 1).Partitions[0].FirstTerm(); term < minElections {
@@ -62,7 +62,7 @@ func TestSuccessorOfARenamedTopicBeginsInAHigherTerm(t *testing.T) {
 func TestFirstTermsAreBounded(t *testing.T) {
 	const day = 24 * 3600
 	c := &change{catalog: *newCatalog(), time: 100 * day * 1_000_000}
-	c.catalog.version = RisingTerms.Version()
+	c.catalog.version = v11RisingTerms.Version()
 	for _, tc := range []struct {
 		p    Partition
 		want uint32

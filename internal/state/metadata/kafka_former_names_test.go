@@ -100,8 +100,6 @@ func TestFormerNamesAreRestored(t *testing.T) {
 	for _, term := range []uint32{0, 7} {
 		op := &RestoreTopic{Stream: *cat.StreamByID(0), Topic: cat.KafkaTopic("s0.t0"), AfterTerm: term, FormerNames: []string{"a", "b"}}
 		r, _ := newRig(t, Config{})
-		r.raise(GuardedRenames.Version() - 1)
-		checkCode(t, r.do(&Command{Operation: OpRestoreTopic, Body: op.Append(nil)}), wire.ErrFeatureUnavailable)
 		r.raise(Newest)
 		for range 2 {
 			checkCode(t, r.do(&Command{Operation: OpRestoreTopic, Body: op.Append(nil)}), 0)
@@ -145,11 +143,10 @@ func TestStreamRenameChecksEveryTopic(t *testing.T) {
 
 func TestOlderRenamesKeepTheirResults(t *testing.T) {
 	for _, rename := range renameWays {
-		r, root := newRenameRig(t, GuardedRenames.Version()-1)
+		r, root := newRenameRig(t, v13GuardedRenames.Version()-1)
 		r.addACLs("deny ann read topic s0.t0")
 		q, name := rename(1)
 		root.must(q)
-		checkCode(t, r.autoCreate("new"), wire.ErrFeatureUnavailable)
 		r.raise(Newest)
 		r.checkFormerNames(t, name)
 	}

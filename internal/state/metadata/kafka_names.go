@@ -22,19 +22,19 @@ const (
 
 const maxKafkaName = 249
 
-// KafkaTopic is what a topic stores for Kafka clients. It is zero before version [KafkaTopics].
+// KafkaTopic is what a topic stores for Kafka clients. It is zero before version 9.
 type KafkaTopic struct {
 	// Name is unique in the catalog.
 	Name string
 	// Settings are the topic configs that a Kafka client set and that have no topic option, as text, sorted by key.
 	Settings wire.Options
-	// Renames counts the changes of Name from version [RenamedKafkaIDs] on.
+	// Renames counts the changes of Name from version 12 on.
 	Renames uint32
 	// Renamed is the log index of the last of them.
 	Renamed uint64
 
 	shrunk       uint64 // log index of the last deletion of partitions
-	originalName string // the Name before its first change from version [RenamedKafkaIDs] on, or ""
+	originalName string // the Name before its first change from version 12 on, or ""
 
 	former []string // read it with [Catalog.FormerKafkaNames]
 }
@@ -119,7 +119,7 @@ func NaturalKafkaName(stream, topic string) string {
 
 // assignKafkaName gives t, which is not published yet, the preferred Kafka name or a variation of it that is free.
 func (c *change) assignKafkaName(t *Topic, preferred string) {
-	if !c.catalog.Supports(KafkaTopics) {
+	if !c.catalog.Supports(v9KafkaTopics) {
 		return
 	}
 	c.releaseKafkaName(t)
@@ -128,7 +128,7 @@ func (c *change) assignKafkaName(t *Topic, preferred string) {
 		name = preferred[:min(len(preferred), maxKafkaName-len(suffix))] + suffix
 		suffix = fmt.Sprintf("-%d-%d-%d", t.Stream, t.ID, attempt)
 	}
-	if t.Kafka.Name != "" && t.Kafka.Name != name && c.catalog.Supports(RenamedKafkaIDs) { // to clients, the old name's topic is deleted
+	if t.Kafka.Name != "" && t.Kafka.Name != name && c.catalog.Supports(v12RenamedKafkaIDs) { // to clients, the old name's topic is deleted
 		c.retirePartitions(t, t.Partitions)
 		t.Kafka.originalName = cmp.Or(t.Kafka.originalName, t.Kafka.Name)
 		t.Kafka.Renames, t.Kafka.Renamed = t.Kafka.Renames+1, c.index
@@ -136,7 +136,7 @@ func (c *change) assignKafkaName(t *Topic, preferred string) {
 	}
 	c.catalog.kafkaNames = c.catalog.kafkaNames.set(name, &topicRef{t.Stream, t.ID})
 	c.catalog.formerNames = c.catalog.formerNames.remove(name)
-	if t.Kafka.Name != "" && c.catalog.Supports(GuardedRenames) {
+	if t.Kafka.Name != "" && c.catalog.Supports(v13GuardedRenames) {
 		c.catalog.addFormerName(t, t.Kafka.Name)
 	}
 	t.Kafka.Name = name
@@ -151,7 +151,7 @@ func (c *change) releaseKafkaName(t *Topic) {
 
 // renameKafkaTopics assigns the Kafka names of topics again, oldest topic first, except for pinned ones.
 func (c *change) renameKafkaTopics(topics []*Topic) {
-	if !c.catalog.Supports(KafkaTopics) {
+	if !c.catalog.Supports(v9KafkaTopics) {
 		return
 	}
 	topics = slices.DeleteFunc(topics, func(t *Topic) bool { return pinnedKafkaName(t.Explicit) != "" })
@@ -170,7 +170,7 @@ func (c *change) renameKafkaTopics(topics []*Topic) {
 func (d *restored) kafkaTopic(r *reader, t *Topic) {
 	c := d.catalog
 	t.Kafka.decode(r)
-	if c.Supports(RenamedKafkaIDs) {
+	if c.Supports(v12RenamedKafkaIDs) {
 		t.Kafka.originalName = r.text()
 	}
 	if t.Kafka.originalName != "" {
@@ -182,7 +182,7 @@ func (d *restored) kafkaTopic(r *reader, t *Topic) {
 		r.Failf("Kafka name %q twice", t.Kafka.Name)
 	}
 	c.kafkaNames = c.kafkaNames.set(t.Kafka.Name, &topicRef{t.Stream, t.ID})
-	if c.Supports(GuardedRenames) {
+	if c.Supports(v13GuardedRenames) {
 		for _, name := range r.formerNames() {
 			if !c.addFormerName(t, name) {
 				r.Failf("Kafka name %q twice", name)

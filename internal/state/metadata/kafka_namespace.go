@@ -24,7 +24,7 @@ func (c *Catalog) mayEnterNamespaces(user, own uint32, name string) (allowed, fo
 
 // mayUseKafkaName reports whether a user may give a Kafka name to a topic of s.
 func (c *Catalog) mayUseKafkaName(user uint32, s *Stream, name string) bool {
-	if !c.Supports(KafkaNamespaces) || inKafkaNamespace(s.Name, name) {
+	if !c.Supports(v11KafkaNamespaces) || inKafkaNamespace(s.Name, name) {
 		return true
 	}
 	if allowed, found := c.mayEnterNamespaces(user, s.ID, name); found || s.Name == KafkaStream {
@@ -40,7 +40,7 @@ func (c *Catalog) mayUseKafkaName(user uint32, s *Stream, name string) bool {
 // mayRenameStream reports whether a user may have the Kafka names that follow from a new name of a stream.
 func (c *Catalog) mayRenameStream(user uint32, old, renamed *Stream) bool {
 	switch {
-	case !c.Supports(KafkaNamespaces) || old.Name == renamed.Name:
+	case !c.Supports(v11KafkaNamespaces) || old.Name == renamed.Name:
 		return true
 	case renamed.Name == KafkaStream:
 		return c.Allows(user, RuleCreateStream, 0, 0)

@@ -32,9 +32,9 @@ func TestKafkaNameNeedsPermissionInTheStreamThatItDenotes(t *testing.T) {
 	}
 	rename := func(name string) Result { return tenant.do(&wire.UpdateStream{Stream: wire.ID(lab), Name: name}) }
 
-	r.raise(KafkaNamespaces.Version() - 1)
+	r.raise(v11KafkaNamespaces.Version() - 1)
 	checkCode(t, create(tenant, lab, "mine", opt(OptKafkaName, "shop.early")), 0) // as the nodes of the previous release decide
-	r.raise(KafkaNamespaces.Version())
+	r.raise(v11KafkaNamespaces.Version())
 	checkCode(t, pin(tenant, "shop.early"), 0)
 	for _, name := range []string{"shop.orders", "my_shop.orders", "future.orders", "orders"} {
 		checkCode(t, create(tenant, lab, "other", opt(OptKafkaName, name)), wire.ErrUnauthorized)

@@ -18,14 +18,6 @@ func pinnedKafkaName(explicit wire.Options) string {
 	return textOf(value)
 }
 
-// checkKafkaPin refuses a pinned name while some nodes would ignore it.
-func (m *Machine) checkKafkaPin(explicit wire.Options) error {
-	if pinnedKafkaName(explicit) != "" && !m.current.Supports(PinnedKafkaNames) {
-		return refuseOption(wire.ErrFeatureUnavailable, OptKafkaName)
-	}
-	return nil
-}
-
 // updateKafkaName gives a new or changed topic of s, which is not published yet, its Kafka name. A pinned name must be free.
 func (c *change) updateKafkaName(s *Stream, t *Topic, renamed bool) wire.ErrorCode {
 	switch pinned := pinnedKafkaName(t.Explicit); {

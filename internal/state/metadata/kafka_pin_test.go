@@ -17,12 +17,8 @@ func TestPinnedKafkaName(t *testing.T) {
 	}
 	root.must(&wire.CreateStream{Name: "shop"})
 	root.must(&wire.CreateTopic{Stream: shop, Name: "plain", PartitionsCount: 1})
-	r.raise(PinnedKafkaNames.Version() - 1)
-	checkCode(t, create("orders", "orders"), wire.ErrFeatureUnavailable)
-	checkCode(t, repin("plain", "x"), wire.ErrFeatureUnavailable)
-	checkCode(t, root.update(wire.ScopeTopic, 0, opt(OptKafkaName, "x")), wire.ErrFeatureUnavailable)
 
-	r.raise(PinnedKafkaNames.Version())
+	r.raise(10)
 	checkCode(t, create("orders", "a/b"), wire.ErrInvalidOptionValue)
 	checkCode(t, create("orders", "shop.plain"), wire.ErrTopicNameAlreadyExists)
 	checkCode(t, create("orders", "store.plain"), 0)

@@ -58,11 +58,10 @@ func TestKafkaNames(t *testing.T) {
 	create("kafka", "..")
 	create("kafka", long)
 	create("shop", "注 a/b")
-	checkCode(t, r.createKafkaTopic(r.actor(RootUser), "early"), wire.ErrFeatureUnavailable)
 	if r.m.Catalog().KafkaTopic("shop.orders") != nil {
 		t.Error("a topic has a Kafka name before the cluster version allows it")
 	}
-	r.raise(KafkaTopics.Version())
+	r.raise(v9KafkaTopics.Version())
 	want := map[string]string{
 		"shop.orders": "shop/orders", "shop.orders-0-0": "kafka/shop.orders", "..-0-1": "kafka/..", long[:245] + "-0-2": "kafka/" + long,
 		"shop.__a_b": "shop/注 a/b",
@@ -89,7 +88,7 @@ func TestKafkaNames(t *testing.T) {
 
 func TestKafkaTopicOperations(t *testing.T) {
 	r, root := newRig(t, Config{})
-	r.raise(KafkaTopics.Version())
+	r.raise(v9KafkaTopics.Version())
 	admin, stranger := r.actor(RootUser), Actor{User: RootUser, CreatedAt: 99}
 	root.must(&wire.CreateStream{Name: "shop"})
 	checkCode(t, r.createKafkaTopic(stranger, "plain"), wire.ErrUnauthorized)
@@ -127,7 +126,7 @@ func TestKafkaTopicOperations(t *testing.T) {
 
 func TestKafkaTopicIDChangesWhenOffsetsRestart(t *testing.T) {
 	r, root := newRig(t, Config{})
-	r.raise(KafkaTopics.Version())
+	r.raise(v9KafkaTopics.Version())
 	stream, topic := wire.Name("kafka"), wire.Name("t")
 	checkCode(t, r.createKafkaTopic(r.actor(RootUser), "t"), 0)
 	id := func(m *Machine) [16]byte { return m.Catalog().KafkaTopicID(m.Catalog().KafkaTopic("t")) }
@@ -171,12 +170,12 @@ func TestKafkaTopicIDHasOneName(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			r, root := elasticRig(t, 3, Config{})
 			r.seed()
-			r.raise(RenamedKafkaIDs.Version() - 1)
+			r.raise(v12RenamedKafkaIDs.Version() - 1)
 			root.topic("t", 1)
 			idOf := func(c *Catalog) [16]byte { return c.KafkaTopicID(c.StreamByID(0).TopicByID(0)) }
 			original := idOf(r.m.Catalog())
 			root.must(rename("a"))
-			if r.raise(RenamedKafkaIDs.Version()); idOf(r.m.Catalog()) != original {
+			if r.raise(v12RenamedKafkaIDs.Version()); idOf(r.m.Catalog()) != original {
 				t.Fatal("the id differs from that on an older node")
 			}
 			ids := map[string][16]byte{"a": original}
@@ -206,7 +205,7 @@ func TestKafkaTopicIDHasOneName(t *testing.T) {
 
 func TestRenameKeepsTheIDOfAPinnedKafkaName(t *testing.T) {
 	r, root := elasticRig(t, 3, Config{})
-	r.raise(RenamedKafkaIDs.Version())
+	r.raise(v12RenamedKafkaIDs.Version())
 	pinned := root.topic("t", 1, OptKafkaName, "pinned")
 	id := r.m.Catalog().KafkaTopicID(pinned)
 	root.must(&wire.UpdateTopic{Stream: wire.ID(0), Topic: wire.ID(0), Name: "u"})
@@ -218,7 +217,7 @@ func TestRenameKeepsTheIDOfAPinnedKafkaName(t *testing.T) {
 
 func TestProducerIDsAreNeverReused(t *testing.T) {
 	r, _ := newRig(t, Config{})
-	r.raise(KafkaTopics.Version())
+	r.raise(v9KafkaTopics.Version())
 	var next uint64
 	for range 3 {
 		res := r.do(&Command{Operation: OpReserveProducerIDs})
@@ -235,7 +234,7 @@ func TestProducerIDsAreNeverReused(t *testing.T) {
 
 func TestBackupKeepsKafkaNamesAndSettings(t *testing.T) {
 	old, root := newRig(t, Config{})
-	old.raise(KafkaTopics.Version())
+	old.raise(v9KafkaTopics.Version())
 	root.must(&wire.CreateStream{Name: "a"})
 	checkCode(t, old.createKafkaTopic(old.actor(RootUser), "b.t", wire.Option{Key: "retention.bytes", Value: wire.StringValue("5")}), 0)
 	root.must(&wire.UpdateStream{Stream: wire.Name("a"), Name: "b"})

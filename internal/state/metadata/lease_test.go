@@ -55,14 +55,8 @@ var joinFirstGroup = &wire.JoinConsumerGroup{Stream: wire.ID(0), Topic: wire.ID(
 
 func (r *rig) firstGroup() *Group { return r.m.Catalog().Group(wire.ID(0), wire.ID(0), wire.ID(0)) }
 
-func TestLeaseWaitsForItsVersion(t *testing.T) {
-	r, _ := groupRig(t, LeasedSessions.Version()-1)
-	check(t, r.registerLeased(2, 1, 1, ""), "status 5")
-	check(t, r.do(&Command{Operation: OpExpireSessions, Body: (&ExpireSessions{Term: 1}).Append(nil)}), "status 5")
-}
-
 func TestRepeatedLeasedLogin(t *testing.T) {
-	r, _ := groupRig(t, LeasedSessions.Version())
+	r, _ := groupRig(t, v9LeasedSessions.Version())
 	bob := r.loginLeased(2, 1, "")
 	joined := bob.must(joinFirstGroup)
 
@@ -145,7 +139,7 @@ func TestWhatEndsALeasedSession(t *testing.T) {
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, root := groupRig(t, LeasedSessions.Version())
+			r, root := groupRig(t, v9LeasedSessions.Version())
 			unleased := r.login(3, 1)
 			check(t, unleased.later(wire.OpCreatePersonalAccessToken, &createToken{name: "token", hash: "hash"}), "")
 			bob := r.loginLeased(2, 1, "hash")
@@ -163,7 +157,7 @@ func TestWhatEndsALeasedSession(t *testing.T) {
 }
 
 func TestOwnerGenerations(t *testing.T) {
-	r, root := groupRig(t, OwnerGenerations.Version()-1)
+	r, root := groupRig(t, v9OwnerGenerations.Version()-1)
 	expect := func(c *client, want ...uint64) {
 		t.Helper()
 		g := r.checkRestorable().Catalog().Group(wire.ID(0), wire.ID(0), wire.ID(0))
@@ -176,7 +170,7 @@ func TestOwnerGenerations(t *testing.T) {
 		}
 	}
 	first := root.must(joinFirstGroup).Index
-	r.raise(OwnerGenerations.Version())
+	r.raise(v9OwnerGenerations.Version())
 	expect(root, first, first, first, first)
 
 	bob := r.loginLeased(2, 1, "")

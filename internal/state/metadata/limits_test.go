@@ -45,9 +45,9 @@ func TestUpdateToSmallSizeLimit(t *testing.T) {
 	raise := func(version uint16) {
 		check(t, r.do(&Command{Operation: OpRaiseVersion, Body: (&RaiseVersion{Version: version}).Append(nil)}), "")
 	}
-	raise(SmallSizeLimits.Version() - 1)
+	raise(v8SmallSizeLimits.Version() - 1)
 	check(t, limit("derived", "1 GB"), "status 1019")
-	raise(SmallSizeLimits.Version())
+	raise(v8SmallSizeLimits.Version())
 	check(t, limit("derived", "1 GB"), "")
 	check(t, limit("derived", "1 MB"), "status 1019")
 	check(t, limit("explicit", "1 GB"), "status 1019")

@@ -77,6 +77,7 @@ type Machine struct {
 	// Admission, on the leader only. inFlight has the clients whose request is proposed and not applied: another of theirs could be
 	// committed while the first is lost, and the watermark would then hide that it never was executed.
 	leading  bool
+	floor    uint16 // below this version, only OpRaiseVersion is admitted
 	term     uint64
 	inFlight map[wire.U128]struct{}
 	reserved map[*Command]*demand // what proposed commands will add
@@ -117,6 +118,7 @@ func New(cfg Config) *Machine {
 		cfg:      cfg,
 		proposer: proposer{defaults: wire.DefaultTopicOptions(), candidates: candidates, members: members},
 		sessions: newSessions(),
+		floor:    Oldest,
 		inFlight: make(map[wire.U128]struct{}),
 		reserved: make(map[*Command]*demand),
 	}
@@ -202,10 +204,7 @@ func (m *Machine) Admit(r replica.Request) []byte {
 		m.inFlight[cmd.Client] = struct{}{}
 	}
 	h := header{op: replyOperation(cmd.Operation), node: cmd.Node, user: cmd.User, client: cmd.Client, session: cmd.Session,
-		request: cmd.Request, stamp: cmd.Stamp, now: cmd.Now, pins: cmd.Pins, groups: cmd.Groups}
-	if m.current.Supports(ACLs) {
-		h.address = cmd.Address
-	}
+		request: cmd.Request, stamp: cmd.Stamp, now: cmd.Now, pins: cmd.Pins, groups: cmd.Groups, address: cmd.Address}
 	if cmd.Operation == wire.OpLogout {
 		h.request = LogoutAtDisconnect
 	}
@@ -220,8 +219,9 @@ func (m *Machine) admit(cmd *Command) (res Result, proceed bool) {
 	switch {
 	case cmd.Client.IsZero() != serverOperation(cmd.Operation):
 		return Result{Err: &StatusError{Code: wire.ErrInvalidCommand}}, false
-	case !m.current.Supports(operations[replyOperation(cmd.Operation)].since), cmd.Pins != "" && !m.current.Supports(PinnedRequests),
-		!cmd.Groups.IsZero() && !m.current.Supports(GroupACLs):
+	case m.current.version < m.floor && cmd.Operation != OpRaiseVersion:
+		return Result{Err: wire.ErrTransientNotAccepted}, false
+	case !m.current.Supports(operations[replyOperation(cmd.Operation)].since):
 		return Result{Err: &StatusError{Code: wire.ErrFeatureUnavailable}}, false
 	case serverOperation(cmd.Operation), cmd.Operation == wire.OpRegister:
 		return Result{}, true

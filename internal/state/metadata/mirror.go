@@ -157,7 +157,7 @@ type TopicMirror struct {
 	GapsAccepted uint64
 	// DeniesWrites means that a promotion may have added an ACL at the source.
 	DeniesWrites bool
-	// Trimmed means that a user has deleted records of the copy. It is never cleared, and needs [TrimmedCopies].
+	// Trimmed means that a user has deleted records of the copy. It is never cleared.
 	Trimmed bool
 	// Revision is the log index of the last change of State.
 	Revision uint64

@@ -111,7 +111,7 @@ func setMirrored(partitions []Partition, mirrored bool) {
 func (c *Catalog) appendMirrors(dst []byte) []byte {
 	dst = le.AppendUint32(dst, uint32(len(c.mirrors)))
 	for _, m := range c.mirrors {
-		if dst = appendNames(m.append(dst), m.Promoted); c.Supports(CompletedMirrors) {
+		if dst = appendNames(m.append(dst), m.Promoted); c.Supports(v12CompletedMirrors) {
 			dst = appendFlag(appendFlag(dst, m.Completed), m.Reselected)
 		}
 	}
@@ -127,7 +127,7 @@ func (c *Catalog) appendMirrors(dst []byte) []byte {
 		if dst = appendFlag(dst, t.Mirror != nil); t.Mirror != nil {
 			dst = t.Mirror.append(dst)
 		}
-		if c.Supports(RememberedSources) {
+		if c.Supports(v12RememberedSources) {
 			dst = appendText(dst, t.PromotedFrom)
 		}
 	}
@@ -144,8 +144,8 @@ func (d *restored) mirrors(r *reader) {
 		if m.Promoted = r.names(); !slices.IsSorted(m.Promoted) {
 			r.Failf("promoted topics out of order")
 		}
-		m.Completed = c.Supports(CompletedMirrors) && r.Flag()
-		m.Reselected = c.Supports(CompletedMirrors) && r.Flag()
+		m.Completed = c.Supports(v12CompletedMirrors) && r.Flag()
+		m.Reselected = c.Supports(v12CompletedMirrors) && r.Flag()
 		c.mirrors, last = append(c.mirrors, m), m.ID
 	}
 	for i, n := 0, r.count(13); i < n && r.OK(); i++ {
@@ -163,7 +163,7 @@ func (d *restored) mirrors(r *reader) {
 			}
 			d.entry(r, t.Mirror.Revision)
 		}
-		if c.Supports(RememberedSources) {
+		if c.Supports(v12RememberedSources) {
 			t.PromotedFrom = r.text()
 		}
 	}

@@ -47,7 +47,7 @@ func (v Move) Stage(t *Topic) Stage {
 	return StageUnrelated
 }
 
-// WasPromoted reports whether a mirror of any source has promoted the topic, even one that was deleted before [RememberedSources].
+// WasPromoted reports whether a mirror of any source has promoted the topic, even one that was deleted before version 12.
 func (t *Topic) WasPromoted() bool {
 	return !t.ReadOnly() && (t.Mirror != nil || t.PromotedFrom != "" || t.mirroredPartitions() > 0)
 }

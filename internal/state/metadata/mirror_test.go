@@ -23,8 +23,7 @@ func testMirror(name string) Mirror {
 // mirrorRig has the mirror "m" and its topic "t", with two partitions and the ids 0/0.
 func mirrorRig(t *testing.T) (r *rig, root *client, mirror uint64) {
 	r, root = newRig(t, Config{})
-	checkCode(t, r.server(OpPutMirror, &PutMirror{testMirror("m")}), wire.ErrFeatureUnavailable)
-	r.raise(Mirrors.Version())
+	r.raise(v11Mirrors.Version())
 	mirror = r.server(OpPutMirror, &PutMirror{testMirror("m")}).Index
 	checkCode(t, r.createMirrorTopic(mirror, "t", "", ""), 0)
 	return r, root, mirror
@@ -105,8 +104,7 @@ func TestMirrorStaysCompletedUntilItsPatternsChange(t *testing.T) {
 	r, _, id := mirrorRig(t)
 	m := *r.m.Catalog().MirrorByID(id)
 	complete := &CompleteMirror{id, m.Topics, m.ExcludeTopics}
-	checkCode(t, r.server(OpCompleteMirror, complete), wire.ErrFeatureUnavailable)
-	checkCode(t, r.server(OpRaiseVersion, &RaiseVersion{CompletedMirrors.Version()}), 0)
+	checkCode(t, r.server(OpRaiseVersion, &RaiseVersion{v12CompletedMirrors.Version()}), 0)
 	checkCode(t, r.server(OpCompleteMirror, complete), command.ErrMirrorConflict)
 	checkCode(t, r.setMirrorState(wire.MirrorPromoted, r.mirrorTopic()), 0)
 	checkCode(t, r.server(OpCompleteMirror, &CompleteMirror{id, "earlier", m.ExcludeTopics}), command.ErrMirrorConflict)
@@ -124,7 +122,7 @@ func TestMirrorStaysCompletedUntilItsPatternsChange(t *testing.T) {
 func TestTopicsOfADeletedMirrorRememberItsSource(t *testing.T) {
 	r, _, id := mirrorRig(t)
 	want := r.m.Catalog().MirrorByID(id).SourceCluster
-	checkCode(t, r.server(OpRaiseVersion, &RaiseVersion{RememberedSources.Version()}), 0)
+	checkCode(t, r.server(OpRaiseVersion, &RaiseVersion{v12RememberedSources.Version()}), 0)
 	checkCode(t, r.setMirrorState(wire.MirrorPromoted, r.mirrorTopic()), 0)
 	checkCode(t, r.server(OpDeleteMirror, &DeleteMirror{id}), 0)
 	if got := r.checkRestorable().Catalog().KafkaTopic("t").PromotedFrom; got == "" || got != want {

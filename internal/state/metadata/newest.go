@@ -6,10 +6,7 @@ import "github.com/whippetmq/whippet/wire"
 var posesAs string
 
 func init() {
-	switch posesAs {
-	case "first":
-		Newest = firstVersion
-	case "next": // a future release, in which purging a stream is a new operation
+	if posesAs == "next" { // a future release, in which purging a stream is a new operation
 		Newest++
 		operations[wire.OpPurgeStream].since = Feature(Newest)
 	}

@@ -8,10 +8,7 @@ import (
 func TestObjectStoreIsInCheckpointsButNotInBackups(t *testing.T) {
 	const id = 0x1122334455667788
 	r, _ := elasticRig(t, 3, Config{})
-	if r.server(OpSetStore, &SetStore{id}).Err == nil {
-		t.Error("accepted before the upgrade")
-	}
-	r.raise(TieredStorage.Version())
+	r.raise(v11TieredStorage.Version())
 	checkCode(t, r.server(OpSetStore, &SetStore{id}), 0)
 	for token := range uint64(maxClaims + 1) {
 		checkCode(t, r.server(OpClaimStore, &ClaimStore{id + token}), 0)

@@ -113,80 +113,80 @@ var operations = [256]row{
 	OpSetPreferred: {new: func() operation { return new(SetPreferred) }, server: true},
 	OpResetRoot:    {new: func() operation { return new(ResetRoot) }, server: true, class: startup},
 	OpRaiseVersion: {new: func() operation { return new(RaiseVersion) }, server: true, class: startup},
-	OpAddRootScram: {new: func() operation { return new(AddRootScram) }, server: true, class: startup, since: SinglePassword},
-	OpRotateRoot:   {new: func() operation { return new(RotateRoot) }, server: true, class: startup, since: RecordedRotations},
-	OpRestoreTopic: {new: func() operation { return new(RestoreTopic) }, server: true, since: Restorable},
-	OpRestoreUser:  {new: func() operation { return new(RestoreUser) }, server: true, since: Restorable},
+	OpAddRootScram: {new: func() operation { return new(AddRootScram) }, server: true, class: startup},
+	OpRotateRoot:   {new: func() operation { return new(RotateRoot) }, server: true, class: startup},
+	OpRestoreTopic: {new: func() operation { return new(RestoreTopic) }, server: true},
+	OpRestoreUser:  {new: func() operation { return new(RestoreUser) }, server: true},
 
-	OpExpireSessions: {new: func() operation { return new(ExpireSessions) }, server: true, class: remedy, since: LeasedSessions},
+	OpExpireSessions: {new: func() operation { return new(ExpireSessions) }, server: true, class: remedy},
 
 	OpCreateKafkaTopic: {
-		new: func() operation { return new(CreateKafkaTopic) }, server: true, action: actionCreateTopic, since: KafkaTopics,
+		new: func() operation { return new(CreateKafkaTopic) }, server: true, action: actionCreateTopic,
 	},
 	OpAutoCreateKafkaTopic: {
-		new: func() operation { return new(CreateKafkaTopic) }, server: true, action: actionCreateTopic, since: GuardedRenames,
+		new: func() operation { return new(CreateKafkaTopic) }, server: true, action: actionCreateTopic,
 	},
-	OpGrowKafkaTopic:     {new: func() operation { return new(GrowKafkaTopic) }, server: true, action: ActionGrowTopic, since: KafkaTopics},
-	OpReserveProducerIDs: {new: func() operation { return new(reserveProducerIDs) }, server: true, class: traffic, since: KafkaTopics},
-	OpCreateCoordinators: {new: func() operation { return new(createCoordinators) }, server: true, class: traffic, since: KafkaGroups},
+	OpGrowKafkaTopic:     {new: func() operation { return new(GrowKafkaTopic) }, server: true, action: ActionGrowTopic},
+	OpReserveProducerIDs: {new: func() operation { return new(reserveProducerIDs) }, server: true, class: traffic},
+	OpCreateCoordinators: {new: func() operation { return new(createCoordinators) }, server: true, class: traffic},
 	OpDeleteKafkaTopic: {
-		new: func() operation { return new(DeleteKafkaTopic) }, server: true, action: ActionDeleteTopic, class: remedy, since: KafkaTopics,
+		new: func() operation { return new(DeleteKafkaTopic) }, server: true, action: ActionDeleteTopic, class: remedy,
 	},
 	OpConfigureKafkaTopic: {
 		new:    func() operation { return new(ConfigureKafkaTopic) },
-		server: true, action: ActionConfigureTopic, class: remedy, since: KafkaAdmin,
+		server: true, action: ActionConfigureTopic, class: remedy,
 	},
 	OpAlterScram: {
-		new: func() operation { return new(AlterScram) }, server: true, action: ActionManageUsers, class: remedy, since: KafkaAdmin,
+		new: func() operation { return new(AlterScram) }, server: true, action: ActionManageUsers, class: remedy,
 	},
 
-	OpCreateACLs: {new: func() operation { return new(CreateACLs) }, server: true, action: ActionManageUsers, class: remedy, since: ACLs},
-	OpDeleteACLs: {new: func() operation { return new(DeleteACLs) }, server: true, action: ActionManageUsers, class: remedy, since: ACLs},
+	OpCreateACLs: {new: func() operation { return new(CreateACLs) }, server: true, action: ActionManageUsers, class: remedy},
+	OpDeleteACLs: {new: func() operation { return new(DeleteACLs) }, server: true, action: ActionManageUsers, class: remedy},
 
-	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, class: traffic, since: ExternalUsers},
+	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, class: traffic},
 	OpDeleteTokens: {
-		new: func() operation { return new(DeleteTokens) }, server: true, action: ActionManageUsers, class: remedy, since: TokenRevocation,
+		new: func() operation { return new(DeleteTokens) }, server: true, action: ActionManageUsers, class: remedy,
 	},
 
-	OpAlterQuotas: {new: func() operation { return new(AlterQuotas) }, server: true, action: ActionManageQuotas, class: remedy, since: Quotas},
+	OpAlterQuotas: {new: func() operation { return new(AlterQuotas) }, server: true, action: ActionManageQuotas, class: remedy},
 
-	OpSetStore:   {new: func() operation { return new(SetStore) }, server: true, class: remedy, since: TieredStorage},
-	OpClaimStore: {new: func() operation { return new(ClaimStore) }, server: true, class: remedy, since: TieredStorage},
+	OpSetStore:   {new: func() operation { return new(SetStore) }, server: true, class: remedy},
+	OpClaimStore: {new: func() operation { return new(ClaimStore) }, server: true, class: remedy},
 
-	OpPutMirror:       {new: func() operation { return new(PutMirror) }, server: true, class: remedy, since: Mirrors},
-	OpDeleteMirror:    {new: func() operation { return new(DeleteMirror) }, server: true, class: remedy, since: Mirrors},
-	OpSetMirrorTopics: {new: func() operation { return new(SetMirrorTopics) }, server: true, class: remedy, since: Mirrors},
-	OpCopyACLs:        {new: func() operation { return new(CopyACLs) }, server: true, class: remedy, since: Mirrors},
-	OpCompleteMirror:  {new: func() operation { return new(CompleteMirror) }, server: true, class: remedy, since: CompletedMirrors},
+	OpPutMirror:       {new: func() operation { return new(PutMirror) }, server: true, class: remedy},
+	OpDeleteMirror:    {new: func() operation { return new(DeleteMirror) }, server: true, class: remedy},
+	OpSetMirrorTopics: {new: func() operation { return new(SetMirrorTopics) }, server: true, class: remedy},
+	OpCopyACLs:        {new: func() operation { return new(CopyACLs) }, server: true, class: remedy},
+	OpCompleteMirror:  {new: func() operation { return new(CompleteMirror) }, server: true, class: remedy},
 	OpCreateMirrorTopic: {
-		new: func() operation { return new(CreateMirrorTopic) }, server: true, mirror: true, action: actionCreateTopic, since: Mirrors,
+		new: func() operation { return new(CreateMirrorTopic) }, server: true, mirror: true, action: actionCreateTopic,
 	},
 	OpGrowMirrorTopic: {
-		new: func() operation { return new(GrowKafkaTopic) }, server: true, mirror: true, action: ActionGrowTopic, since: Mirrors,
+		new: func() operation { return new(GrowKafkaTopic) }, server: true, mirror: true, action: ActionGrowTopic,
 	},
 	OpConfigureMirrorTopic: {
 		new:    func() operation { return new(ConfigureKafkaTopic) },
-		server: true, mirror: true, action: ActionConfigureTopic, class: remedy, since: Mirrors,
+		server: true, mirror: true, action: ActionConfigureTopic, class: remedy,
 	},
 	OpCreateMirrorGroups: {
-		new: func() operation { return new(CreateMirrorGroups) }, server: true, mirror: true, action: actionJoin, since: Mirrors,
+		new: func() operation { return new(CreateMirrorGroups) }, server: true, mirror: true, action: actionJoin,
 	},
 
-	OpPutQueue:     {new: func() operation { return new(PutQueue) }, server: true, class: traffic, since: ShareGroups},
-	OpDeleteQueue:  {new: func() operation { return new(DeleteQueue) }, server: true, class: remedy, since: ShareGroups},
-	OpRestoreQueue: {new: func() operation { return new(RestoreQueue) }, server: true, since: ShareGroups},
-	OpCopyQueue:    {new: func() operation { return new(CopyQueue) }, server: true, since: PortableQueues},
+	OpPutQueue:     {new: func() operation { return new(PutQueue) }, server: true, class: traffic},
+	OpDeleteQueue:  {new: func() operation { return new(DeleteQueue) }, server: true, class: remedy},
+	OpRestoreQueue: {new: func() operation { return new(RestoreQueue) }, server: true},
+	OpCopyQueue:    {new: func() operation { return new(CopyQueue) }, server: true},
 
-	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, class: startup, since: Elastic},
-	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, class: remedy, since: Elastic},
-	OpUpdateNode:  {new: func() operation { return new(UpdateNode) }, server: true, class: startup, since: Elastic},
-	OpDrainNode:   {new: func() operation { return new(DrainNode) }, server: true, class: remedy, since: Elastic},
-	OpRemoveNode:  {new: func() operation { return new(RemoveNode) }, server: true, class: remedy, since: Elastic},
-	OpSetTargets:  {new: func() operation { return new(SetTargets) }, server: true, class: remedy, since: Elastic},
-	OpFinishMoves: {new: func() operation { return new(FinishMoves) }, server: true, class: remedy, since: Elastic},
+	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, class: startup},
+	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, class: remedy},
+	OpUpdateNode:  {new: func() operation { return new(UpdateNode) }, server: true, class: startup},
+	OpDrainNode:   {new: func() operation { return new(DrainNode) }, server: true, class: remedy},
+	OpRemoveNode:  {new: func() operation { return new(RemoveNode) }, server: true, class: remedy},
+	OpSetTargets:  {new: func() operation { return new(SetTargets) }, server: true, class: remedy},
+	OpFinishMoves: {new: func() operation { return new(FinishMoves) }, server: true, class: remedy},
 
-	OpRecoverGroup:  {new: func() operation { return new(RecoverGroup) }, server: true, class: remedy, since: RecoveredGroups},
-	OpReassignTopic: {new: func() operation { return new(ReassignTopic) }, server: true, class: remedy, since: KafkaTools},
+	OpRecoverGroup:  {new: func() operation { return new(RecoverGroup) }, server: true, class: remedy},
+	OpReassignTopic: {new: func() operation { return new(ReassignTopic) }, server: true, class: remedy},
 
 	wire.OpRegister: {new: func() operation { return new(register) }, class: traffic},
 	wire.OpLogout:   {new: func() operation { return new(logout) }, class: remedy},
@@ -213,7 +213,7 @@ var operations = [256]row{
 	wire.OpUpdatePermissions: {new: func() operation { return new(updatePermissions) }, action: ActionManageUsers, class: remedy},
 	wire.OpChangePassword:    {new: func() operation { return new(changePassword) }, action: ActionManageUsers, class: remedy},
 
-	OpUpdateResource: {new: func() operation { return new(Update) }, class: remedy, since: ResourceOptions}, // see applyAs for the action
+	OpUpdateResource: {new: func() operation { return new(Update) }, class: remedy}, // see applyAs for the action
 
 	wire.OpCreatePersonalAccessToken: {new: func() operation { return new(createToken) }},
 	wire.OpDeletePersonalAccessToken: {new: func() operation { return new(deleteToken) }, class: remedy},

@@ -75,23 +75,18 @@ func splitLayoutOptions(sent wire.Options) (rest, layout wire.Options, err error
 	return rest, layout, nil
 }
 
-// checkLayout refuses a resize policy or a replication factor that the cluster cannot honour.
+// checkLayout refuses a replication factor that the cluster cannot honour.
 func (m *Machine) checkLayout(explicit wire.Options) error {
-	for _, key := range []string{OptResizePolicy, OptReplicationFactor} {
-		if _, set := explicit.Get(key); set && !m.current.Supports(ResourceOptions) {
-			return refuseOption(wire.ErrFeatureUnavailable, key)
-		}
-	}
-	if factor, nodes := factorOf(explicit), m.NodeCount(); factor > nodes || factor != 0 && factor < nodes && !m.current.Supports(Elastic) {
+	if factorOf(explicit) > m.NodeCount() {
 		return refuseOption(wire.ErrInvalidReplicationFactor, OptReplicationFactor)
 	}
-	return m.checkKafkaPin(explicit)
+	return nil
 }
 
 // fixedSize reports whether a topic's resize policy forbids adding and deleting partitions.
 func (c *change) fixedSize(t *Topic) bool {
 	policy, _ := t.Explicit.Get(OptResizePolicy)
-	return c.catalog.Supports(ResourceOptions) && textOf(policy) == resizeFixed
+	return c.catalog.Supports(v9ResourceOptions) && textOf(policy) == resizeFixed
 }
 
 // segmentSizeFor is the segment size with which a topic can follow its size limit closely.
@@ -181,7 +176,7 @@ func (p *optionPatch) fits(t *Topic, version uint16) bool {
 	next := *t
 	p.apply(&next)
 	_, chosen := next.Explicit.Get(wire.OptSegmentSize)
-	return next.Config.MaxTopicSize >= next.Config.SegmentSize || !chosen && SmallSizeLimits.SupportedBy(version)
+	return next.Config.MaxTopicSize >= next.Config.SegmentSize || !chosen && v8SmallSizeLimits.SupportedBy(version)
 }
 
 func sortOptions(o wire.Options) {

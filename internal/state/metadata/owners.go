@@ -16,7 +16,7 @@ func (g *Group) OwnerGeneration(m *Member, partition uint32) uint64 {
 
 // recordOwners stamps the partitions that have changed their owner in g, the unpublished successor of old.
 func (c *change) recordOwners(g, old *Group, partitions int) {
-	if !c.catalog.Supports(OwnerGenerations) || len(g.Members) == 0 {
+	if !c.catalog.Supports(v9OwnerGenerations) || len(g.Members) == 0 {
 		g.assigned = nil
 		return
 	}

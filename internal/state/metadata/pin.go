@@ -16,7 +16,7 @@ const pinDigestSize = 12
 // Pin returns the pin of an object, or "" if there is no such object. owner is the user of a token, and is otherwise unused.
 func (c *Catalog) Pin(owner uint32, o wire.Object) wire.Pins {
 	incarnation := c.incarnation(owner, o)
-	if incarnation == nil || !c.Supports(PinnedRequests) {
+	if incarnation == nil || !c.Supports(v12PinnedRequests) {
 		return ""
 	}
 	reference := (&wire.GetPin{Object: o}).Append(nil)

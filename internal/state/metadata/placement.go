@@ -15,7 +15,7 @@ type layout struct {
 	candidates []uint8   // for preferred primaries
 	members    [][]uint8 // of each group in turn, repeating
 	// defaultFactor is that of a new topic. It is 0 in entries that put every group on all configured nodes, which have the encoding of
-	// the versions before [Elastic].
+	// the versions before 10.
 	defaultFactor uint8
 }
 
@@ -140,7 +140,7 @@ func (m *Machine) planGrowth(t *Topic, n uint32) layout {
 func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uint32, factor int) layout {
 	table := o.table
 	active := m.activeNodes(o.Catalog)
-	if !table.Seeded() && (factor >= len(active) || !o.Supports(Elastic)) {
+	if !table.Seeded() && (factor >= len(active)) {
 		return m.proposer.onAllNodes()
 	}
 	l := layout{candidates: active, members: [][]uint8{active}, defaultFactor: m.cfg.DefaultFactor}

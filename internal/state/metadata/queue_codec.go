@@ -45,7 +45,7 @@ func (c *Catalog) appendQueues(dst []byte) []byte {
 			dst = le.AppendUint64(le.AppendUint64(dst, s.ID), s.from)
 		}
 	}
-	if c.Supports(StableQueueSettings) {
+	if c.Supports(v12StableQueueSettings) {
 		dst = le.AppendUint32(dst, uint32(len(c.orphans)))
 		for _, o := range c.orphans {
 			dst = o.queue.append(appendText(dst, o.topic))
@@ -66,7 +66,7 @@ func (d *restored) queues(r *reader) {
 			d.subscription(r, q, ref)
 		}
 	}
-	if c.Supports(StableQueueSettings) {
+	if c.Supports(v12StableQueueSettings) {
 		c.orphans = r.orphanedQueues()
 	}
 }

@@ -33,8 +33,7 @@ func TestCopyQueue(t *testing.T) {
 			t.Error("a repeated copy has changed the catalog")
 		}
 	}
-	checkCode(t, r.server(OpCopyQueue, copyWith("", false)), wire.ErrFeatureUnavailable)
-	r.raise(PortableQueues.Version())
+	r.raise(12)
 	expect(copyWith("tt", false), "tt", false) // Kafka would not have written to it either
 	expect(copyWith("tt", true), "tt", true)
 	expect(&CopyQueue{Mirror: mirror, Name: "q"}, "tt", true) // the configs are unknown
@@ -51,7 +50,7 @@ func TestCopyQueue(t *testing.T) {
 func TestCopyDoesNotJoinTopicsFromElsewhere(t *testing.T) {
 	base, root, mirror := mirrorRig(t)
 	r := queueRig{base, root}
-	r.raise(PortableQueues.Version())
+	r.raise(12)
 	other := r.server(OpPutMirror, &PutMirror{testMirror("other")}).Index
 	checkCode(t, r.createMirrorTopic(other, "tt", "", ""), 0)
 	own, foreign := &CopyQueue{Mirror: mirror, Name: "q", Topics: []string{"t"}}, &CopyQueue{Mirror: other, Name: "q", Topics: []string{"tt"}}

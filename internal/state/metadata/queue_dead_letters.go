@@ -187,7 +187,7 @@ func (c *Catalog) checkDeadLetterReaders(q *Queue, source *Topic, groupsMatch bo
 
 // followRenames keeps each queue on the dead-letter topic that it had in an earlier catalog, which has the same topics under other names.
 func (c *change) followRenames(before *Catalog) {
-	if !c.catalog.Supports(StableQueueSettings) {
+	if !c.catalog.Supports(v12StableQueueSettings) {
 		return
 	}
 	queues, orphans := slices.Clone(c.catalog.queues), slices.Clone(c.catalog.orphans)

@@ -38,7 +38,7 @@ func TestJoiningTheQueueOfAnotherTenant(t *testing.T) {
 		"root":                       {"iggy", nil, false, 0},
 		"root, with a denied reader": {"iggy", []string{"deny ann read topic other.jobs"}, false, wire.ErrQueueConflict},
 	} {
-		for _, version := range []uint16{ShareGroups.Version(), Newest} {
+		for _, version := range []uint16{v11ShareGroups.Version(), Newest} {
 			t.Run(name, func(t *testing.T) {
 				r := newTenantRig(t)
 				if r.addACLs(append(c.acls, "allow bare read topic unrelated")...); c.optedIn {

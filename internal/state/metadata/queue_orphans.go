@@ -16,7 +16,7 @@ type orphanedQueue struct {
 
 // orphanQueue remembers a queue of a topic that is being deleted.
 func (c *change) orphanQueue(q Queue, t *Topic) {
-	if !q.Native || !c.catalog.Supports(StableQueueSettings) {
+	if !q.Native || !c.catalog.Supports(v12StableQueueSettings) {
 		return
 	}
 	q.topics = nil

@@ -72,7 +72,7 @@ func TestDeadLetterTopicFollowsRenames(t *testing.T) {
 	r.root.must(&wire.UpdateStream{Stream: wire.ID(0), Name: "other/eu"})
 	wantNames("other_eu.lost", "other_eu.lost")
 
-	r.m.current.version = ShareGroups.Version() // old entries keep their results
+	r.m.current.version = v11ShareGroups.Version() // old entries keep their results
 	r.root.must(&wire.UpdateStream{Stream: wire.ID(0), Name: "shop"})
 	wantNames("other_eu.lost", "other_eu.lost")
 }

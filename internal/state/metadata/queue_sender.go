@@ -52,7 +52,7 @@ func (c *Catalog) checkDeadLetterSender(q *Queue, source *Topic) error {
 		return c.checkGrant(source, target)
 	case u == nil:
 		return command.Refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted", name)
-	case !u.Active && !c.Supports(LastingQueues):
+	case !u.Active && !c.Supports(v15LastingQueues):
 		return command.Refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic %q, is inactive", u.Name, name)
 	}
 	access := c.withActiveUser(u)
@@ -98,7 +98,7 @@ func (c *Catalog) withActiveUser(u *User) *Catalog {
 // grantDeadLetters gives a grant to the queues that can send dead letters as a user who is about to be deleted.
 func (c *change) grantDeadLetters(u *User) {
 	cat := &c.catalog
-	if !cat.Supports(LastingQueues) || u.External() {
+	if !cat.Supports(v15LastingQueues) || u.External() {
 		return
 	}
 	queues := slices.Clone(cat.queues)
@@ -119,7 +119,7 @@ func (c *change) grantDeadLetters(u *User) {
 
 // outlivesSender reports whether a queue sends dead letters with a grant, or with the permissions of an inactive user.
 func (c *Catalog) outlivesSender(q *Queue) bool {
-	if !c.Supports(LastingQueues) {
+	if !c.Supports(v15LastingQueues) {
 		return false
 	}
 	u := c.UserOf(q.DeadLetterSender)

@@ -47,11 +47,11 @@ func TestGrantDoesNotPassToATopicOfTheSameAge(t *testing.T) {
 	}
 }
 
-// newOlderQueueRig has the topics shop.orders, shop.more and shop.dead and the user ann, in a cluster without [LastingQueues].
+// newOlderQueueRig has the topics shop.orders, shop.more and shop.dead and the user ann, in a cluster without version 15.
 func newOlderQueueRig(t *testing.T) queueRig {
 	base, root := newRig(t, Config{})
 	r := queueRig{base, root}
-	r.raise(LastingQueues.Version() - 1)
+	r.raise(v15LastingQueues.Version() - 1)
 	root.must(&wire.CreateStream{Name: "shop"})
 	for _, name := range []string{"orders", "more", "dead"} {
 		root.must(&wire.CreateTopic{Stream: shopStream, Name: name, PartitionsCount: 1})
@@ -77,19 +77,11 @@ func TestInactiveSenderStaysBelowTheClusterVersion(t *testing.T) {
 	}
 }
 
-func TestRestoredGrantNeedsTheClusterVersion(t *testing.T) {
+func TestGrantIsRestoredUnderAnOlderVersion(t *testing.T) {
 	r := newOlderQueueRig(t)
 	saved := &RestoreQueue{*r.m.Catalog().Queue("q")}
 	saved.Queue.DeadLetterSender = grantFor(r.m.Catalog().KafkaTopic("shop.dead"))
 	r.want(0, &DeleteQueue{QueueTarget: r.target("manager", "q", "")})
-	err := r.m.Catalog().CheckRestoredQueue(saved.Append(nil))
-	if wire.StatusOf(err) != wire.ErrFeatureUnavailable {
-		t.Errorf("a restore: %v", err)
-	}
-	err = saved.precheck(r.m, nil)
-	if wire.StatusOf(err) != wire.ErrFeatureUnavailable {
-		t.Errorf("a restore that an older node has forwarded: %v", err)
-	}
 
 	// An older leader accepts the entry, and all nodes must then treat the grant alike.
 	older := change{index: r.index, time: r.m.time, catalog: *r.m.Catalog()}
@@ -98,12 +90,12 @@ func TestRestoredGrantNeedsTheClusterVersion(t *testing.T) {
 		t.Fatal(code)
 	}
 	q := *older.catalog.Queue("q")
-	err = older.subscribe(&q, older.catalog.KafkaTopic("shop.more"), 0)
+	err := older.subscribe(&q, older.catalog.KafkaTopic("shop.more"), 0)
 	if err != nil || q.DeadLetterSender != saved.Queue.DeadLetterSender {
 		t.Errorf("a subscription has changed the sender to %v: %v", q.DeadLetterSender, err)
 	}
 
-	r.raise(LastingQueues.Version())
+	r.raise(v15LastingQueues.Version())
 	checkCode(t, r.server(OpRestoreQueue, saved), 0)
 }
 

@@ -85,17 +85,10 @@ var QueueConfigs = []QueueConfig{
 		func(s *QueueSettings, v string) error { return parseSwitch(&s.AllowDelays, v) }},
 }
 
-// SupportsQueueConfig reports whether a log entry may name a config of [QueueConfigs], with any value.
-func (c *Catalog) SupportsQueueConfig(name string) bool {
-	return name != wire.QueueAllowDelays || c.Supports(DelayedDelivery)
-}
-
-// checkQueueConfigs refuses configs that some node does not know.
+// checkQueueConfigs refuses configs that the cluster version lacks.
 func (c *Catalog) checkQueueConfigs(configs map[string]string) error {
-	for _, config := range QueueConfigs {
-		if _, named := configs[config.Name]; named && !c.SupportsQueueConfig(config.Name) {
-			return command.Refusef(wire.ErrFeatureUnavailable, "%s %s", config.Name, NeedsUpgrade)
-		}
+	if _, named := configs[wire.QueueAllowDelays]; named && !c.Supports(v14DelayedDelivery) {
+		return command.Refusef(wire.ErrFeatureUnavailable, "%s %s", wire.QueueAllowDelays, NeedsUpgrade)
 	}
 	return nil
 }

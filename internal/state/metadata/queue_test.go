@@ -90,11 +90,6 @@ func TestQueueConfigs(t *testing.T) {
 	}
 }
 
-func TestQueuesNeedTheClusterVersion(t *testing.T) {
-	r, _ := newRig(t, Config{})
-	queueRig{rig: r}.want(wire.ErrFeatureUnavailable, &PutQueue{QueueTarget: QueueTarget{Name: "q"}})
-}
-
 func TestQueueLifecycle(t *testing.T) {
 	r := newQueueRig(t)
 	orders := r.target("ann", "q", "shop.orders")
@@ -402,7 +397,7 @@ func TestDelaysNeedDeadLettersAndAHold(t *testing.T) {
 func TestDelaysNeedTheClusterVersion(t *testing.T) {
 	base, root, mirror := mirrorRig(t)
 	r := queueRig{base, root}
-	r.raise(DelayedDelivery.Version() - 1)
+	r.raise(v14DelayedDelivery.Version() - 1)
 	owner := r.m.Catalog().UserByID(RootUser).Name
 	for _, value := range []string{"true", "false", ""} { // an older node refuses the name
 		r.want(wire.ErrFeatureUnavailable, r.ensure(owner, "q", "", wire.QueueAllowDelays, value))
@@ -414,16 +409,6 @@ func TestDelaysNeedTheClusterVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.want(wire.ErrFeatureUnavailable, copied)
-	restored := &RestoreQueue{Queue{Name: "restored", Configs: map[string]string{wire.QueueAllowDelays: "false"}}}
-	if err := restored.precheck(r.m, nil); wire.StatusOf(err) != wire.ErrFeatureUnavailable {
-		t.Errorf("a restore that an older node has forwarded: %v", err)
-	}
-	older := r.m.Catalog()
-	r.raise(DelayedDelivery.Version())
+	r.raise(v14DelayedDelivery.Version())
 	r.want(0, copied)
-	backup := (&RestoreQueue{*r.m.Catalog().Queue("q")}).Append(nil)
-	before, after := older.CheckRestoredQueue(backup), r.m.Catalog().CheckRestoredQueue(backup)
-	if wire.StatusOf(before) != wire.ErrFeatureUnavailable || after != nil {
-		t.Errorf("a restore before the upgrade: %v; after it: %v", before, after)
-	}
 }

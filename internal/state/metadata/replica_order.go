@@ -35,7 +35,7 @@ func (r *reader) replicaOrder() []uint8 {
 	return order
 }
 
-// ReplicaLists has the nodes of each new partition as a client chose them. It needs [AssignedReplicas]. Empty = the leader chooses.
+// ReplicaLists has the nodes of each new partition as a client chose them. Empty = the leader chooses.
 type ReplicaLists [][]uint8
 
 // append must write the end of a body. It writes nothing for empty lists, so that older nodes can read the body.
@@ -63,11 +63,7 @@ func (l ReplicaLists) fit(n uint32, factor int, active []uint8) bool {
 
 // checkReplicaLists refuses lists that the cluster cannot honour.
 func (m *Machine) checkReplicaLists(l ReplicaLists, n uint32, factor int) error {
-	switch {
-	case len(l) == 0:
-	case !m.current.Supports(AssignedReplicas):
-		return &StatusError{Code: wire.ErrFeatureUnavailable}
-	case !l.fit(n, factor, m.activeNodes(m.current)):
+	if len(l) > 0 && !l.fit(n, factor, m.activeNodes(m.current)) {
 		return &StatusError{Code: wire.ErrInvalidReplicationFactor}
 	}
 	return nil

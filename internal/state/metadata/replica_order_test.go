@@ -17,8 +17,7 @@ func (r *rig) createAssigned(name string, lists ...[]uint8) Result {
 func TestReplicaListsAreStoredInTheirOrder(t *testing.T) {
 	r, _ := elasticRig(t, 4, Config{})
 	r.seed()
-	checkCode(t, r.createAssigned("t", []uint8{0}), wire.ErrFeatureUnavailable)
-	r.raise(AssignedReplicas.Version())
+	r.raise(v11AssignedReplicas.Version())
 	checkCode(t, r.createAssigned("t", []uint8{4}), wire.ErrInvalidReplicationFactor)
 	checkCode(t, r.createAssigned("t", []uint8{0, 1}, []uint8{2}), wire.ErrInvalidReplicationFactor)
 	checkCode(t, r.createAssigned("t", []uint8{1, 1}), wire.ErrInvalidCommand)

@@ -25,14 +25,14 @@ func (r *rig) wantReusedIDs(want string) {
 
 func TestReusedUserIDsSurviveRestartsAndRestores(t *testing.T) {
 	r, root := newRig(t, Config{})
-	r.raise(LastingRevocations.Version() - 1)
+	r.raise(v12LastingRevocations.Version() - 1)
 	for _, name := range []string{"one", "two", "three"} {
 		root.must(&wire.CreateUser{Username: name})
 	}
 	root.must(&wire.DeleteUser{User: wire.Name("one")})
 	root.must(&wire.DeleteUser{User: wire.Name("two")})
 	root.must(&wire.CreateUser{Username: "before"})
-	r.raise(LastingRevocations.Version())
+	r.raise(v12LastingRevocations.Version())
 	root.must(&wire.CreateUser{Username: "gap"})
 	root.must(&wire.CreateUser{Username: "partner"})
 	r.wantReusedIDs("gap")
@@ -49,9 +49,7 @@ func TestReusedUserIDsSurviveRestartsAndRestores(t *testing.T) {
 		t.Fatal(err)
 	}
 	target, admin := newRig(t, Config{})
-	target.raise(LastingRevocations.Version() - 1)
-	checkCode(t, target.server(OpRestoreUser, &RestoreUser{*backup.UserByName("gap")}), wire.ErrFeatureUnavailable)
-	target.raise(LastingRevocations.Version())
+	target.raise(v12LastingRevocations.Version())
 	for u := range backup.Users() {
 		checkCode(t, target.server(OpRestoreUser, &RestoreUser{*u}), 0)
 	}
@@ -77,7 +75,7 @@ func TestRenameLiftsNoRevocation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			user := wire.Name("old")
-			for _, version := range []uint16{LastingRevocations.Version() - 1, LastingRevocations.Version()} {
+			for _, version := range []uint16{v12LastingRevocations.Version() - 1, v12LastingRevocations.Version()} {
 				for _, rename := range []wire.Request{
 					&wire.UpdateUser{User: user, Username: new("new")}, &Update{Scope: wire.ScopeUser, Target: user, Name: "new"},
 				} {
@@ -91,7 +89,7 @@ func TestRenameLiftsNoRevocation(t *testing.T) {
 						root.must(&wire.UpdateUser{User: user, Status: new(wire.UserInactive)})
 					}
 					var want wire.ErrorCode
-					if c.refused && LastingRevocations.SupportedBy(version) {
+					if c.refused && v12LastingRevocations.SupportedBy(version) {
 						want = command.ErrRenameLiftsRevocation
 					}
 					checkCode(t, root.do(rename), want)
@@ -104,9 +102,9 @@ func TestRenameLiftsNoRevocation(t *testing.T) {
 func TestCertificateIsRevokedBeforeItsFirstLogin(t *testing.T) {
 	r, root := newRig(t, Config{})
 	revoke := &wire.CreateUser{Username: "CN=" + strings.Repeat("x", 252), Status: wire.UserInactive}
-	r.raise(LastingRevocations.Version() - 1)
+	r.raise(v12LastingRevocations.Version() - 1)
 	checkCode(t, root.do(revoke), wire.ErrInvalidUsername)
-	r.raise(LastingRevocations.Version())
+	r.raise(v12LastingRevocations.Version())
 	checkCode(t, root.do(&wire.CreateUser{Username: revoke.Username, Status: wire.UserActive}), wire.ErrInvalidUsername)
 	root.must(revoke)
 	checkCode(t, r.ensureUser(revoke.Username), 0)
@@ -119,11 +117,11 @@ func TestMirrorAdoptsOnlyAllows(t *testing.T) {
 	r, _, id := mirrorRig(t)
 	both := []acl.Binding{parseACL("allow a read topic t"), parseACL("deny b read topic t")}
 	check(t, r.createACLs(RootUser, both...), "")
-	for _, version := range []uint16{LastingRevocations.Version() - 1, LastingRevocations.Version()} {
+	for _, version := range []uint16{v12LastingRevocations.Version() - 1, v12LastingRevocations.Version()} {
 		r.raise(version)
 		checkCode(t, r.server(OpCopyACLs, &CopyACLs{Mirror: id, Add: both}), 0)
 		checkCode(t, r.server(OpCopyACLs, &CopyACLs{Mirror: id, Remove: both}), 0)
-		if set := r.m.Catalog().ACLs(); set.Contains(both[0]) == LastingRevocations.SupportedBy(version) || !set.Contains(both[1]) {
+		if set := r.m.Catalog().ACLs(); set.Contains(both[0]) == v12LastingRevocations.SupportedBy(version) || !set.Contains(both[1]) {
 			t.Errorf("version %d keeps the allow: %t, the deny: %t", version, set.Contains(both[0]), set.Contains(both[1]))
 		}
 	}

@@ -51,6 +51,7 @@ func bareRig(t testing.TB, cfg Config) *rig {
 		t.Fatal(err)
 	}
 	r.m.Lead(1, true)
+	r.m.floor = 0 // tests of replay need the entries of older versions
 	return r
 }
 

@@ -47,19 +47,6 @@ func findSetting(key string) *setting {
 	return nil
 }
 
-// settingFeature returns the feature that a key of settingTable needs.
-func settingFeature(key string) Feature {
-	switch {
-	case key == wire.OptCompressionType:
-		return ServerCompression
-	case key == WriteCaching:
-		return DurableTopics
-	case IsTieringSetting(key):
-		return TieredStorage
-	}
-	return CompactedTopics
-}
-
 // settingOrDefault returns the value of a key of settingTable.
 func (k *KafkaTopic) settingOrDefault(key string) string {
 	if value, set := k.Setting(key); set {
@@ -190,7 +177,7 @@ func (k *KafkaTopic) CheckCompaction() error {
 func (m *Machine) checkSettings(t *Topic, change topicOptions) error {
 	_, settings := splitSettings(slices.Concat(change.explicit, change.derived))
 	for _, o := range settings {
-		if !m.current.Supports(settingFeature(o.Key)) {
+		if o.Key == WriteCaching && !m.current.Supports(DurableTopics) {
 			return refuseOption(wire.ErrFeatureUnavailable, o.Key)
 		}
 	}

@@ -88,50 +88,50 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 		dst = le.AppendUint32(dst, uint32(s.topics.len()))
 		for t := range s.topics.all() {
 			dst = appendTopic(dst, t, c.version)
-			if c.Supports(KafkaTopics) {
+			if c.Supports(v9KafkaTopics) {
 				dst = t.Kafka.append(dst)
 			}
-			if c.Supports(RenamedKafkaIDs) {
+			if c.Supports(v12RenamedKafkaIDs) {
 				if dst = appendText(dst, t.Kafka.originalName); t.Kafka.originalName != "" {
 					dst = le.AppendUint64(le.AppendUint32(dst, t.Kafka.Renames), t.Kafka.Renamed)
 				}
 			}
-			if c.Supports(GuardedRenames) {
+			if c.Supports(v13GuardedRenames) {
 				dst = appendFormerNames(dst, c.FormerKafkaNames(t))
 			}
 		}
 	}
-	if c.Supports(KafkaTopics) {
+	if c.Supports(v9KafkaTopics) {
 		dst = le.AppendUint64(dst, c.nextProducerID)
 	}
-	if c.Supports(RisingTerms) {
+	if c.Supports(v11RisingTerms) {
 		dst = c.appendRetiredNames(dst)
 	}
-	if c.Supports(KafkaGroups) {
+	if c.Supports(v9KafkaGroups) {
 		dst = c.appendCoordinators(dst)
 	}
-	if c.Supports(Elastic) {
+	if c.Supports(v10Elastic) {
 		dst = c.table.Append(dst)
 	}
-	if c.Supports(ACLs) {
+	if c.Supports(v11ACLs) {
 		dst = c.appendACLs(dst)
 	}
-	if c.Supports(Quotas) {
+	if c.Supports(v11Quotas) {
 		dst = c.appendQuotas(dst)
 	}
-	if c.Supports(Mirrors) {
+	if c.Supports(v11Mirrors) {
 		dst = c.appendMirrors(dst)
 	}
-	if c.Supports(TieredStorage) {
+	if c.Supports(v11TieredStorage) {
 		dst = c.objectStore.append(dst)
 	}
-	if c.Supports(ShareGroups) {
+	if c.Supports(v11ShareGroups) {
 		dst = c.appendQueues(dst)
 	}
-	if c.Supports(LastingRevocations) {
+	if c.Supports(v12LastingRevocations) {
 		dst = c.appendReusedIDs(dst)
 	}
-	if c.Supports(RecordedRotations) {
+	if c.Supports(v14RecordedRotations) {
 		dst = appendText(dst, c.rotatedRoot)
 	}
 	return dst
@@ -186,11 +186,11 @@ func appendTopic(dst []byte, t *Topic, version uint16) []byte {
 		dst = le.AppendUint64(dst, p.CreatedAt)
 		dst = le.AppendUint64(dst, p.Created)
 		dst = le.AppendUint64(dst, p.Frontier)
-		if Restorable.SupportedBy(version) {
+		if v6Restorable.SupportedBy(version) {
 			dst = le.AppendUint64(dst, p.First)
 		}
 		dst = appendBytes(append(dst, p.Preferred), p.Members)
-		if Elastic.SupportedBy(version) {
+		if v10Elastic.SupportedBy(version) {
 			dst = p.appendAssignment(dst)
 		}
 	}
@@ -203,14 +203,14 @@ func appendTopic(dst []byte, t *Topic, version uint16) []byte {
 		for _, member := range g.Members {
 			dst = appendMember(dst, member)
 		}
-		if OwnerGenerations.SupportedBy(version) {
+		if v9OwnerGenerations.SupportedBy(version) {
 			dst = le.AppendUint32(dst, uint32(len(g.assigned)))
 			for _, index := range g.assigned {
 				dst = le.AppendUint64(dst, index)
 			}
 		}
 	}
-	if Elastic.SupportedBy(version) {
+	if v10Elastic.SupportedBy(version) {
 		dst = append(dst, t.defaultFactor)
 	}
 	return dst
@@ -242,7 +242,7 @@ func appendSession(dst []byte, s *session, version uint16) []byte {
 	dst = le.AppendUint64(dst, s.Watermark)
 	dst = append(dst, s.Node)
 	dst = le.AppendUint64(dst, s.latest)
-	if LeasedSessions.SupportedBy(version) {
+	if v9LeasedSessions.SupportedBy(version) {
 		dst = cursor.AppendFlagPair(dst, s.Leased(), s.HasGroups)
 		if s.Leased() {
 			dst = s.Lease.Append(dst)
@@ -306,37 +306,37 @@ func (d *restored) decode(b []byte, index uint64) error {
 	d.users(r)
 	d.streams(r)
 	c.indexKafkaIDs(nil)
-	if c.Supports(KafkaTopics) {
+	if c.Supports(v9KafkaTopics) {
 		c.nextProducerID = r.U64()
 	}
-	if c.Supports(RisingTerms) {
+	if c.Supports(v11RisingTerms) {
 		c.retired = r.retiredNames()
 	}
-	if c.Supports(KafkaGroups) {
+	if c.Supports(v9KafkaGroups) {
 		d.coordinators(r)
 	}
-	if c.Supports(Elastic) {
+	if c.Supports(v10Elastic) {
 		c.table = d.nodeTable(r)
 	}
-	if c.Supports(ACLs) {
+	if c.Supports(v11ACLs) {
 		c.acls = r.acls()
 	}
-	if c.Supports(Quotas) {
+	if c.Supports(v11Quotas) {
 		c.quotas = r.quotas()
 	}
-	if c.Supports(Mirrors) {
+	if c.Supports(v11Mirrors) {
 		d.mirrors(r)
 	}
-	if c.Supports(TieredStorage) {
+	if c.Supports(v11TieredStorage) {
 		c.objectStore = r.objectStore()
 	}
-	if c.Supports(ShareGroups) {
+	if c.Supports(v11ShareGroups) {
 		d.queues(r)
 	}
-	if c.Supports(LastingRevocations) {
+	if c.Supports(v12LastingRevocations) {
 		d.reusedIDs(r)
 	}
-	if c.Supports(RecordedRotations) {
+	if c.Supports(v14RecordedRotations) {
 		c.rotatedRoot = r.text()
 	}
 	d.table(r)
@@ -402,7 +402,7 @@ func (d *restored) streams(r *reader) {
 		lastTopic := int64(-1)
 		for k, m := 0, r.count(4); k < m && r.OK(); k++ {
 			t := d.topic(r, s.ID)
-			if c.Supports(KafkaTopics) {
+			if c.Supports(v9KafkaTopics) {
 				d.kafkaTopic(r, t)
 			}
 			d.ascending(r, "topic", t.ID, &lastTopic, c.topicIDLimit())
@@ -448,11 +448,11 @@ func (d *restored) topic(r *reader, stream uint32) *Topic {
 	}
 	for i := range t.Partitions {
 		p := Partition{ID: uint32(i), CreatedAt: r.U64(), Created: d.entry(r, r.U64()), Frontier: r.U64()}
-		if d.catalog.Supports(Restorable) {
+		if d.catalog.Supports(v6Restorable) {
 			p.First = r.U64()
 		}
 		p.Preferred, p.Members = r.U8(), r.replicas("members")
-		if d.catalog.Supports(Elastic) {
+		if d.catalog.Supports(v10Elastic) {
 			d.assignment(r, &p)
 		}
 		if i > 0 && slices.Equal(p.Members, t.Partitions[i-1].Members) {
@@ -466,7 +466,7 @@ func (d *restored) topic(r *reader, stream uint32) *Topic {
 		for k, m := 0, r.count(1); k < m && r.OK(); k++ {
 			g.Members = append(g.Members, d.member(r))
 		}
-		if d.catalog.Supports(OwnerGenerations) {
+		if d.catalog.Supports(v9OwnerGenerations) {
 			for k, m := 0, r.count(8); k < m && r.OK(); k++ {
 				g.assigned = append(g.assigned, d.entry(r, r.U64()))
 			}
@@ -480,7 +480,7 @@ func (d *restored) topic(r *reader, stream uint32) *Topic {
 		t.groups = append(t.groups, g)
 		t.groupNames = t.groupNames.set(g.Name, g)
 	}
-	if d.catalog.Supports(Elastic) {
+	if d.catalog.Supports(v10Elastic) {
 		t.defaultFactor = r.U8()
 	}
 	return t
@@ -508,7 +508,7 @@ func (d *restored) table(r *reader) {
 		s := &session{Session: Session{Client: r.U128(), User: r.U32(), ID: d.entry(r, r.U64()), Watermark: r.U64(), Node: r.U8()},
 			latest: d.entry(r, r.U64())}
 		leased := false
-		if d.catalog.Supports(LeasedSessions) {
+		if d.catalog.Supports(v9LeasedSessions) {
 			leased, s.HasGroups = r.FlagPair()
 		}
 		if leased {

@@ -143,7 +143,7 @@ func refuseSetting(key, format string, args ...any) error {
 func (c *Catalog) checkStore(t *Topic) error {
 	switch {
 	case !t.Tiered():
-	case !c.Supports(TieredStorage):
+	case !c.Supports(v11TieredStorage):
 		return refuseOption(wire.ErrFeatureUnavailable, KafkaRemoteStorage)
 	case c.objectStore.ID == 0:
 		return refuseSetting(KafkaRemoteStorage, "the cluster has no object store: set tiered.location on every node")

@@ -29,9 +29,9 @@ func TestTieringOptions(t *testing.T) {
 	}
 	topic := func() *Topic { _, t := r.m.Catalog().Topic(shop, wire.ID(0)); return t }
 	root.must(&wire.CreateStream{Name: "shop"})
-	r.raise(TieredStorage.Version() - 1)
+	r.raise(v11TieredStorage.Version() - 1)
 	checkCode(t, create(""), wire.ErrFeatureUnavailable)
-	r.raise(TieredStorage.Version())
+	r.raise(v11TieredStorage.Version())
 	checkCode(t, create(""), wire.ErrInvalidOptionValue) // without a store
 	check(t, r.do(&Command{Operation: OpSetStore, Body: (&SetStore{ID: 1}).Append(nil)}), "")
 

@@ -17,10 +17,10 @@ func TestEntryTimeStepsBackAfterAWrongClock(t *testing.T) {
 			t.Fatalf("proposed at %d: entry time %d, want %d; %v", proposed, res.Timestamp, want, wire.StatusOf(res.Err))
 		}
 	}
-	r.raise(TimeSteps.Version() - 1)
+	r.raise(v11TimeSteps.Version() - 1)
 	at(ahead, ahead)
 	at(now, ahead)
-	r.raise(TimeSteps.Version())
+	r.raise(v11TimeSteps.Version())
 	at(ahead, ahead)
 	at(now, now)
 	at(now-minute, now)

@@ -7,7 +7,7 @@ import (
 )
 
 func TestTopicDenyOverridesClusterAllow(t *testing.T) {
-	for version, want := range map[uint16]wire.ErrorCode{LastingRevocations.Version() - 1: 0, Newest: wire.ErrUnauthorized} {
+	for version, want := range map[uint16]wire.ErrorCode{v12LastingRevocations.Version() - 1: 0, Newest: wire.ErrUnauthorized} {
 		r, root := newRig(t, Config{})
 		r.raise(version)
 		root.must(&wire.CreateStream{Name: "shop"})

@@ -11,7 +11,7 @@ import (
 // two exchange their names. The exchange is one entry, so the name always has a topic: no producer fails, or creates a third one.
 // A pause is a lease, so that a killed recovery does not stop the producers for good.
 
-// Derived options of a recovery. They need [ExchangedTopics].
+// Derived options of a recovery.
 const (
 	// OptPaused identifies one pause of a topic. Its producers get a transient error, and its queues start no delivery.
 	OptPaused = "paused"
@@ -69,8 +69,8 @@ func (t *Topic) withPauseUntil(until uint64) *Topic {
 }
 
 // DeliveriesHeldUntil returns the time until which the queues of a topic wait, because their progress is being restored or copied.
-func (c *Catalog) DeliveriesHeldUntil(t *Topic) uint64 {
-	if t.RestorePending() && c.Supports(ExchangedTopics) {
+func (t *Topic) DeliveriesHeldUntil() uint64 {
+	if t.RestorePending() {
 		return wire.Never
 	}
 	return t.PausedUntil()
@@ -107,7 +107,7 @@ func (o *RestoreTopic) pause(c *change, s *Stream, t *Topic) wire.ErrorCode {
 // exchanges reports whether the entry gives its topic t the names of another. The pause must be the one during which t was completed,
 // and must not have ended: otherwise t may lack records.
 func (o *RestoreTopic) exchanges(c *change, t, other *Topic) bool {
-	if t == nil || other == nil || t == other || !c.catalog.Supports(ExchangedTopics) {
+	if t == nil || other == nil || t == other || !c.catalog.Supports(v15ExchangedTopics) {
 		return false
 	}
 	return t.RestorePending() && t.CreatedAt == o.Topic.CreatedAt && o.Topic.Replaces(other) && c.staysPaused(other)

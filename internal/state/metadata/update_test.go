@@ -23,7 +23,7 @@ func (c *client) update(scope wire.OptionScope, user uint32, set wire.Options, r
 // The cases follow the golden data of Iggy's SDK.
 func TestUpdateRefusals(t *testing.T) {
 	const topic, stream, user = wire.ScopeTopic, wire.ScopeStream, wire.ScopeUser
-	r, root := groupRig(t, ResourceOptions.Version())
+	r, root := groupRig(t, v9ResourceOptions.Version())
 	before := r.m.Catalog()
 	for _, tt := range []struct {
 		scope wire.OptionScope
@@ -64,9 +64,7 @@ func TestUpdateRefusals(t *testing.T) {
 }
 
 func TestUpdateSetsAndResets(t *testing.T) {
-	r, root := groupRig(t, ResourceOptions.Version()-1)
-	check(t, root.update(wire.ScopeStream, 0, opt("name", "renamed")), "status 5")
-	r.raise(ResourceOptions.Version())
+	r, root := groupRig(t, v9ResourceOptions.Version())
 	check(t, root.update(wire.ScopeStream, 0, opt("name", "renamed")), "")
 	check(t, root.update(wire.ScopeUser, 1, opt("status", "inactive")), "")
 	check(t, root.update(wire.ScopeTopic, 0, opt("max_topic_size", "2 GiB", "message_expiry", "1 day")), "")
@@ -120,10 +118,8 @@ func TestResizePolicyAndReplicationFactor(t *testing.T) {
 	create := func(options ...any) Result {
 		return root.do(&wire.CreateTopic{Stream: wire.ID(0), Name: "t", PartitionsCount: 2, Options: opt(options...)})
 	}
-	r.raise(ResourceOptions.Version() - 1)
-	check(t, create("partition_resize_policy", "fixed"), "status 5")
-	r.raise(ResourceOptions.Version())
-	check(t, create("replication_factor", "2"), "status 2018")
+	r.raise(v9ResourceOptions.Version())
+	check(t, create("replication_factor", "4"), "status 2018")
 	check(t, create("partition_resize_policy", "FIXED", "replication_factor", "3"), "")
 	check(t, root.do(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "committed 2023")
 	check(t, root.do(&wire.DeletePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "committed 2023")
@@ -131,12 +127,7 @@ func TestResizePolicyAndReplicationFactor(t *testing.T) {
 	// A restore on one node keeps the policy and reports the true factor.
 	stream, topic := r.checkRestorable().Catalog().Topic(wire.ID(0), wire.ID(0))
 	single, admin := newRig(t, Config{})
-	single.raise(Restorable.Version()) // older nodes would not enforce the policy
-	restored := *topic
-	restored.Kafka = KafkaTopic{}
-	early := &RestoreTopic{Stream: *stream, Topic: &restored}
-	check(t, single.do(&Command{Operation: OpRestoreTopic, Body: early.Append(nil)}), "status 5")
-	single.raise(ResourceOptions.Version())
+	single.raise(v9ResourceOptions.Version())
 	check(t, single.do(&Command{Operation: OpRestoreTopic, Body: (&RestoreTopic{Stream: *stream, Topic: topic}).Append(nil)}), "")
 	check(t, admin.do(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "committed 2023")
 	_, topic = single.m.Catalog().Topic(wire.ID(0), wire.ID(0))
@@ -147,7 +138,7 @@ func TestResizePolicyAndReplicationFactor(t *testing.T) {
 
 func TestPartitionLimitHasItsOwnCode(t *testing.T) {
 	r, root := newRig(t, Config{PartitionsMax: 1})
-	r.raise(ResourceOptions.Version())
+	r.raise(v9ResourceOptions.Version())
 	root.must(&wire.CreateStream{Name: "s"})
 	check(t, root.do(&wire.CreateTopic{Stream: wire.ID(0), Name: "t", PartitionsCount: 2}), "status 2022")
 }

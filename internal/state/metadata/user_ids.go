@@ -9,13 +9,13 @@ func (c *change) newUser(name string) *User {
 	fillsGap := int(id) < c.catalog.users.len() // also reveals a deletion that an older release has not recorded
 	return &User{
 		ID: id, Name: name, CreatedAt: c.time, Active: true, Revision: c.index,
-		ReusedID: c.catalog.Supports(LastingRevocations) && (fillsGap || id < c.catalog.usedUserIDs),
+		ReusedID: c.catalog.Supports(v12LastingRevocations) && (fillsGap || id < c.catalog.usedUserIDs),
 	}
 }
 
 // markUserIDsUsed records that the ids below end may have had a user.
 func (c *change) markUserIDsUsed(end uint32) {
-	if c.catalog.Supports(LastingRevocations) {
+	if c.catalog.Supports(v12LastingRevocations) {
 		c.catalog.usedUserIDs = max(c.catalog.usedUserIDs, end)
 	}
 }

@@ -47,3 +47,21 @@ func TestOperationWaitsForItsVersion(t *testing.T) {
 	r.m.current.version = row.since.Version() // as from the entry that a release of that version applies
 	c.must(&wire.PurgeStream{Stream: wire.Name("a")})
 }
+
+func TestLeaderRaisesAnOldVersionFirst(t *testing.T) {
+	r, root := newRig(t, Config{})
+	r.m.floor = New(Config{}).floor
+	create := &wire.CreateStream{Name: "s"}
+	for _, version := range []uint16{firstVersion, Oldest - 1} {
+		r.raise(version)
+		res := root.do(create)
+		if res.Code() != wire.ErrTransientNotAccepted || r.m.Catalog().InService() {
+			t.Errorf("version %d: %v; in service: %t", version, res.Err, r.m.Catalog().InService())
+		}
+	}
+	r.raise(Oldest)
+	res := root.do(create)
+	if res.Err != nil || !r.m.Catalog().InService() {
+		t.Errorf("after the raise: %v; in service: %t", res.Err, r.m.Catalog().InService())
+	}
+}

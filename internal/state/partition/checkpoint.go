@@ -13,7 +13,7 @@ import (
 //
 //	[format:4 = 4][0:4][next offset:8][newest base timestamp:8][lowest offset kept:8][purge generation:8]
 //	[keys:4]    then per key, ascending by (kind, key): [kind:1][copied:1][0:2][key:4][offset:8][written at:8]
-//	            offset may be wire.OffsetBeforeFirst, from metadata.RewoundOffsets on; copied may be 1, from metadata.Mirrors on
+//	            offset may be wire.OffsetBeforeFirst, from version 8 on; copied may be 1, from version 11 on
 //	[names:4]   then per name of a single consumer, ascending by key: [key:4][length:1][name]
 //	[rows:4]    then per row, in order of last use:
 //	            [client:16][user:4][remembered:4][floor:8][used:8] and per remembered request, oldest first:
@@ -36,7 +36,7 @@ import (
 // Format 12 is written only while a gap is due, or after a wide one. It wraps a checkpoint of format 10 or lower (see checkpointGaps).
 //
 // Format 3 has no names, and is written while there are none: so older releases can read it until all nodes keep names
-// (metadata.NamedConsumers). Format 2 ends a key behind its offset, format 1 a remembered request behind its outcome too. They are read,
+// (version 7). Format 2 ends a key behind its offset, format 1 a remembered request behind its outcome too. They are read,
 // never written.
 const (
 	checkpointMirrored      = 9

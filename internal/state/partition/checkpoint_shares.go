@@ -10,7 +10,7 @@ import (
 // checkpointShared is the format of a partition with queues. A checkpoint of another format follows it.
 //
 //	[format:4][copies:4][queues:4], then per queue, ascending: [id:8][epoch:8][entry time of its last record:8][share.Progress]
-//	then, ascending, the [id:8] of each that is a copy, from metadata.PortableQueues on
+//	then, ascending, the [id:8] of each that is a copy, from version 12 on
 const checkpointShared = 11
 
 func (p *Replica) appendShares(dst []byte) []byte {

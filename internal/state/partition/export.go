@@ -47,7 +47,6 @@ func (e Exported) ClipGap(first, next uint64) Exported {
 }
 
 // Hidden returns the number of offsets that stand for transaction markers or aborted messages, or are the holes of a sparse record.
-// Only a cluster that supports transactions can restore a record with any.
 func (e Exported) Hidden() uint32 {
 	switch {
 	case e.Gap():

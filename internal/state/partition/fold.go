@@ -156,15 +156,13 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 	p.writing++
 }
 
-// identityOf selects the row that decides on an offset write. One from before the upgrade is in that of the client's sends.
+// identityOf selects the row that decides on an offset write. One that an earlier release has logged is in that of the client's sends.
 func (p *Replica) identityOf(w *OffsetWrite, same func(remembered) bool) identity {
 	shared := identity{w.Client, w.User}
-	own := shared.forOffsetWrites()
-	upgraded := p.supports(OffsetWriteRows) || p.dedup.rows[own] != nil // this node's catalog may lag behind the last primary's
-	if !upgraded || p.dedup.knows(shared, w.Request, same) {
+	if p.dedup.knows(shared, w.Request, same) {
 		return shared
 	}
-	return own
+	return shared.forOffsetWrites()
 }
 
 // completeWrite gives an offset write its final result.

@@ -142,7 +142,7 @@ func TestFoldedTurn(t *testing.T) {
 			for n := uint64(4); n <= 5; n++ {
 				for _, w := range c.ws {
 					if w.Request != 0 && w.Client.Lo == n && w.Err == nil {
-						if row := r.p.dedup.rows[client(n)]; row == nil ||
+						if row := r.p.dedup.rows[client(n).forOffsetWrites()]; row == nil ||
 							!slices.ContainsFunc(row.seen, func(e remembered) bool { return e.request == w.Request }) {
 							t.Errorf("request %d of client %d is not remembered", w.Request, n)
 						}
@@ -337,11 +337,7 @@ func TestOneIDForSendAndWrite(t *testing.T) {
 
 func TestOffsetWritesDoNotDisplaceSends(t *testing.T) {
 	r := newRig(t, Config{})
-	upgraded := false
-	r.p.cfg.Supports = func(f Feature) bool { return f == OffsetWriteRows && upgraded }
 	r.send(client(4), 1, 10)
-	r.write(by(store(1, 5), 4, 2))
-	upgraded = true
 	for request := range uint64(2 * RememberedIDs) {
 		r.write(by(store(1, 6), 4, 10+request))
 	}
@@ -352,12 +348,10 @@ func TestOffsetWritesDoNotDisplaceSends(t *testing.T) {
 		t.Errorf("a send that has waited: %+v", s)
 	}
 	r.write(store(1, 7))
-	upgraded = false // as on a new primary whose catalog lags
-	for _, retry := range []*OffsetWrite{by(store(1, 5), 4, 2), by(store(1, 6), 4, 9+2*RememberedIDs)} {
-		r.write(retry)
-		if retry.Err != nil || !retry.Duplicate || r.stored(1) != 7 {
-			t.Errorf("the retry of a write: %+v, stored %d", retry, r.stored(1))
-		}
+	retry := by(store(1, 6), 4, 9+2*RememberedIDs)
+	r.write(retry)
+	if retry.Err != nil || !retry.Duplicate || r.stored(1) != 7 {
+		t.Errorf("the retry of a write: %+v, stored %d", retry, r.stored(1))
 	}
 }
 

@@ -53,7 +53,7 @@ func (p *Replica) resumeAfterDueGap() {
 // the messages after it.
 func (p *Replica) LeadTruncated(done func()) {
 	next := p.state.next
-	if !p.supports(Gaps) || next > maxOffset-record.MaxGap {
+	if next > maxOffset-record.MaxGap {
 		done()
 		return
 	}
@@ -93,24 +93,16 @@ func (p *Replica) admitGap(g *gap) []byte {
 }
 
 // announcement is the request that makes a truncation known to the other replicas.
-type announcement struct {
-	gap
+type announcement struct{ of *truncation }
 
-	of    *truncation
-	isGap bool // its record is the gap itself
-}
+func (*announcement) Size() int { return record.HeaderSize }
+func (*announcement) Proposed() {}
 
 // Fail permits another announcement.
 func (a *announcement) Fail(error) { a.of.announcing = false }
 
-// Class is that of a remedy, because suspect replicas and moves wait for the announcement. Followers take a gap only with the
-// space of a rewrite, and one that they refuse would block the remedies after it.
-func (a *announcement) Class() nodedir.Class {
-	if a.isGap {
-		return nodedir.Rewrite
-	}
-	return nodedir.Remedy
-}
+// Class is that of a remedy, because suspect replicas and moves wait for the announcement.
+func (a *announcement) Class() nodedir.Class { return nodedir.Remedy }
 
 // AnnounceTruncation implements [replica.Truncatable].
 func (p *Replica) AnnounceTruncation() replica.Request {
@@ -122,21 +114,13 @@ func (p *Replica) AnnounceTruncation() replica.Request {
 	return &announcement{of: t}
 }
 
-// admitAnnouncement returns the record that says where the gap ends. While an older node would not understand it, it returns the gap.
+// admitAnnouncement returns the record that says where the gap ends.
 func (p *Replica) admitAnnouncement(a *announcement) []byte {
-	a.first = p.admitNext
-	switch {
-	case a.of != p.gapState().truncation, p.purging, p.admitNext >= p.GapEnd(): // it is over, or an entry in flight ends it
-	case p.supports(AnnouncedGaps):
-		return record.AppendControl(nil, record.KindGapDue, le.AppendUint64(nil, p.GapEnd()))
-	case p.mirroring():
-		p.endTruncation()
-	default:
-		a.isGap = true
-		return p.admitGap(&a.gap)
+	if a.of != p.gapState().truncation || p.purging || p.admitNext >= p.GapEnd() { // it is over, or an entry in flight ends it
+		a.Fail(replica.ErrNotAdmitted)
+		return nil
 	}
-	a.Fail(replica.ErrNotAdmitted)
-	return nil
+	return record.AppendControl(nil, record.KindGapDue, le.AppendUint64(nil, p.GapEnd()))
 }
 
 func (p *Replica) applyGapDue(e record.Entry, body []byte) error {

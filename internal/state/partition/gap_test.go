@@ -13,9 +13,8 @@ import (
 func iggySend() *Send { return &Send{Batch: offsetBatch(0, 1, 10)} }
 
 // leadTruncated begins a new term with a truncated log. The result says whether the loss is accounted for.
-func (s *shelf) leadTruncated(announces bool) (done *bool) {
+func (s *shelf) leadTruncated() (done *bool) {
 	s.t.Helper()
-	s.p.cfg.Supports = func(f Feature) bool { return f != AnnouncedGaps || announces }
 	s.leadAgain()
 	done = new(bool)
 	s.p.LeadTruncated(func() { *done = true })
@@ -63,7 +62,7 @@ func TestGapPrecedesTheNextSendOfEitherProtocol(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newShelf(t, 1<<20)
 			s.send(5, 10)
-			done := s.leadTruncated(true)
+			done := s.leadTruncated()
 			if *done || s.p.NextOffset() != 5 || s.p.GapEnd() != 5+MinGap {
 				t.Fatalf("before the send: done %t, end %d, end of the gap %d", *done, s.p.NextOffset(), s.p.GapEnd())
 			}
@@ -85,7 +84,7 @@ func TestGapPrecedesTheNextSendOfEitherProtocol(t *testing.T) {
 func TestAnnouncedGapOutlivesItsPrimary(t *testing.T) {
 	s := newShelf(t, 1<<20)
 	s.send(5, 10)
-	done := s.leadTruncated(true)
+	done := s.leadTruncated()
 	first := s.p.AnnounceTruncation()
 	if s.p.AnnounceTruncation() != nil {
 		t.Error("two announcements are in flight")
@@ -104,32 +103,22 @@ func TestAnnouncedGapOutlivesItsPrimary(t *testing.T) {
 func TestSecondLossExtendsADueGap(t *testing.T) {
 	s := newShelf(t, 1<<20)
 	for range 2 {
-		s.leadTruncated(true)
+		s.leadTruncated()
 		s.run(s.p.AnnounceTruncation())
 	}
 	s.wantOffset(iggySend(), 2*MinGap)
 
 	for range 30 {
-		s.leadTruncated(true)
+		s.leadTruncated()
 		s.run(s.p.AnnounceTruncation())
 	}
 	s.wantOffset(iggySend(), 2*MinGap+1+record.MaxGap)
 }
 
-func TestGapIsWrittenAtOnceForOlderNodes(t *testing.T) {
-	s := newShelf(t, 1<<20)
-	done := s.leadTruncated(false)
-	s.run(s.p.AnnounceTruncation())
-	format := le.Uint32(s.p.Checkpoint(nil))
-	if !*done || s.p.NextOffset() != MinGap || format != checkpointTransactional {
-		t.Errorf("done %t, end %d, checkpoint format %d", *done, s.p.NextOffset(), format)
-	}
-}
-
 func TestPurgeEndsADueGap(t *testing.T) {
 	for _, announced := range []bool{false, true} {
 		s := newShelf(t, 1<<20)
-		done := s.leadTruncated(true)
+		done := s.leadTruncated()
 		if announced {
 			s.run(s.p.AnnounceTruncation())
 		}
@@ -145,7 +134,7 @@ func TestPurgeEndsADueGap(t *testing.T) {
 
 func TestGapInterruptsNeitherAMirrorNorARestore(t *testing.T) {
 	s := newShelf(t, 1<<20)
-	s.leadTruncated(true)
+	s.leadTruncated()
 	data, _ := s.p.Preface(&Send{Batch: offsetBatch(0, 1, 10), Restored: true})
 	if data != nil {
 		t.Error("a gap interrupts a restore")
@@ -159,7 +148,7 @@ func TestGapInterruptsNeitherAMirrorNorARestore(t *testing.T) {
 
 func TestGapIsProposedOnceUnlessItIsDropped(t *testing.T) {
 	s := newShelf(t, 1<<20)
-	s.leadTruncated(true)
+	s.leadTruncated()
 	for range 2 {
 		send := iggySend()
 		_, own := s.p.Preface(send)
@@ -174,7 +163,7 @@ func TestGapIsProposedOnceUnlessItIsDropped(t *testing.T) {
 
 func TestSendWithoutItsGapIsRefused(t *testing.T) {
 	s := newShelf(t, 1<<20)
-	s.leadTruncated(true)
+	s.leadTruncated()
 	send := iggySend()
 	send.DeadLetter = true
 	if s.p.Admit(send) != nil || !errors.Is(send.Err, replica.ErrDiskFull) {
@@ -183,15 +172,11 @@ func TestSendWithoutItsGapIsRefused(t *testing.T) {
 	s.wantOffset(iggySend(), MinGap)
 }
 
-func TestOnlyAnAnnouncementWithoutOffsetsIsARemedy(t *testing.T) {
-	for announces, want := range map[bool]nodedir.Class{true: nodedir.Remedy, false: nodedir.Rewrite} {
-		s := newShelf(t, 1<<20)
-		s.leadTruncated(announces)
-		r := s.p.AnnounceTruncation()
-		s.p.Admit(r)
-		got := r.(replica.Vital).Class()
-		if got != want {
-			t.Errorf("announces %t: class %d, want %d", announces, got, want)
-		}
+func TestAnnouncementIsARemedy(t *testing.T) {
+	s := newShelf(t, 1<<20)
+	s.leadTruncated()
+	got := s.p.AnnounceTruncation().(replica.Vital).Class()
+	if got != nodedir.Remedy {
+		t.Errorf("class %d", got)
 	}
 }

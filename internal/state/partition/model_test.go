@@ -378,6 +378,8 @@ func (w *world) expect(a *attempt) (verdict, outcome) {
 	return admit, 0
 }
 
+const modelUser = 1
+
 func (w *world) draw(t *rapid.T) *attempt {
 	w.marks++
 	if len(w.attempts) > 0 && rapid.IntRange(0, 3).Draw(t, "again") == 0 {
@@ -391,7 +393,11 @@ func (w *world) draw(t *rapid.T) *attempt {
 		}
 	}
 	a := &attempt{mark: w.marks, copyOf: w.marks}
-	a.from = identity{wire.U128{Lo: rapid.Uint64Range(1, 8).Draw(t, "client")}, 1}
+	a.from = identity{wire.U128{Lo: rapid.Uint64Range(1, 8).Draw(t, "client")}, modelUser}
+	kind := rapid.IntRange(0, 9).Draw(t, "kind")
+	if kind >= 5 {
+		a.from = a.from.forOffsetWrites()
+	}
 	if rapid.IntRange(0, 4).Draw(t, "identity") > 0 {
 		// Mostly around the newest ids of the client, sometimes far back.
 		top := uint64(1)
@@ -406,7 +412,7 @@ func (w *world) draw(t *rapid.T) *attempt {
 		}
 		a.request = rapid.Uint64Range(low, top+4).Draw(t, "request")
 	}
-	switch kind := rapid.IntRange(0, 9).Draw(t, "kind"); {
+	switch {
 	case kind < 5:
 		a.send = true
 		a.count = rapid.IntRange(1, 4).Draw(t, "count")
@@ -599,7 +605,7 @@ func (a *attempt) make() replica.Request {
 	switch {
 	case a.send:
 		return &Send{
-			Client: a.from.client, User: a.from.user, Request: a.request,
+			Client: a.from.client, User: modelUser, Request: a.request,
 			Batch:  rawBatch(a.count, a.copyOf, []byte("payload")),
 			Copied: func(*Send) { a.copied++ },
 			Done: func(s *Send) {
@@ -615,7 +621,7 @@ func (a *attempt) make() replica.Request {
 		return a.cut
 	default:
 		return &OffsetWrite{
-			Client: a.from.client, User: a.from.user, Request: a.request,
+			Client: a.from.client, User: modelUser, Request: a.request,
 			Op: a.op, Kind: a.target.kind, Key: a.target.key, Offset: a.offset,
 			Done: func(o *OffsetWrite) {
 				a.answers++

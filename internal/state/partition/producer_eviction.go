@@ -66,7 +66,7 @@ func (t *producerTable) evict(cutoff uint64, transactions *transactionTable) {
 // because earlier entries were applied without it. The record is repeated until it has been applied.
 func (p *Replica) retainProducers() []byte {
 	for t := range p.state.producers.all {
-		if !t.retains && len(t.rows) >= scale.Producers.Or(MaxProducers)/2 && p.supports(RetainedProducers) {
+		if !t.retains && len(t.rows) >= scale.Producers.Or(MaxProducers)/2 {
 			return record.AppendControl(nil, record.KindForgetProducers, nil)
 		}
 	}

@@ -9,13 +9,13 @@ import (
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
-// crowd lets new producers write one batch each.
+// crowd lets new producers write one batch each. Without upgraded, the log is that of a release without the preface.
 func (r *rig) crowd(protocol record.Protocol, firstID, count uint64, upgraded bool) {
 	r.t.Helper()
-	r.p.cfg.Keys, r.p.cfg.Supports = nil, func(Feature) bool { return upgraded }
+	r.p.cfg.Keys = nil
 	for id := firstID; id < firstID+count; id++ {
 		s := sequencedSend(protocol, id, 0, 0, 1)
-		if preface, _ := r.p.Preface(s); preface != nil {
+		if preface, _ := r.p.Preface(s); preface != nil && upgraded {
 			r.apply(preface)
 		}
 		r.expect(s, 0)

@@ -20,7 +20,7 @@ import (
 //	purge:    [generation:8]
 //	forget:   [cutoff µs:8][count:4] then count times [client:16][user:4]
 //	forget producers: [cutoff µs:8]
-//	seal:     nothing, or from metadata.TimeSteps on [entry time µs:8]
+//	seal:     nothing, or from version 11 on [entry time µs:8]
 //
 // An entry without commands only says that offsets of which nobody knows when they were written count as written then.
 //
@@ -32,7 +32,7 @@ const (
 	commandsBounded  = 1 << 31 // flag
 	commandLen       = 16
 	commandIdentity  = 1 // flag
-	commandNamed     = 2 // flag, from metadata.NamedConsumers on
+	commandNamed     = 2 // flag, from version 7 on
 	identityLen      = 28
 	forgetHeader     = 12
 	forgetKeyLen     = 20
@@ -54,8 +54,8 @@ const (
 	opStore  commandOp = 1
 	opDelete commandOp = 2
 	opRaise  commandOp = 3 // never backwards
-	opRewind commandOp = 4 // stores wire.OffsetBeforeFirst; from metadata.RewoundOffsets on
-	opCopy   commandOp = 5 // replaces only an offset that it has stored itself; from metadata.Mirrors on
+	opRewind commandOp = 4 // stores wire.OffsetBeforeFirst; from version 8 on
+	opCopy   commandOp = 5 // replaces only an offset that it has stored itself; from version 11 on
 )
 
 // command is one offset write as it stands in the log.

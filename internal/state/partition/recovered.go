@@ -23,7 +23,7 @@ type SalvagedState struct {
 
 // SalvageState decodes a checkpoint. The objects before localStart, where the salvaged log begins, count as offloaded.
 func SalvageState(checkpoint []byte, localStart uint64) (SalvagedState, error) {
-	p := New(Config{Supports: func(Feature) bool { return true }}) // the result has no feature that the checkpoint lacks
+	p := New(Config{})
 	if err := p.Restore(nil, checkpoint, 0); err != nil {
 		return SalvagedState{}, err
 	}

@@ -54,9 +54,6 @@ type Config struct {
 	// ForgetAfter when it is crowded. On the shard's goroutine; it must not block. Nil = every client is forgotten after ForgetAfter.
 	HasSession func(client wire.U128) bool
 
-	// Supports reports whether all replicas understand a feature. On the shard's goroutine; it must not block. Nil = none.
-	Supports func(Feature) bool
-
 	// Paused reports whether producers must retry later. On the shard's goroutine; it must not block. Nil = never.
 	Paused func() bool
 
@@ -265,11 +262,7 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 
 // Checkpoint appends the applied state to dst.
 func (p *Replica) Checkpoint(dst []byte) []byte {
-	s := p.state
-	if s.gaps.dueEnd() == 0 && !p.supports(AnnouncedGaps) {
-		s.gaps = nil // the wide gaps only improve the counts of messages
-	}
-	return appendCheckpoint(p.appendShares(dst), s, &p.offsets, &p.dedup)
+	return appendCheckpoint(p.appendShares(dst), p.state, &p.offsets, &p.dedup)
 }
 
 func (p *Replica) notifyProgress() {
@@ -576,8 +569,6 @@ func (p *Replica) Rejected(rs []replica.Request) {
 				p.dedup.undo(identity{r.Client, r.User}, r.Request, r.content)
 			}
 		case *gap:
-			p.admitNext = r.first
-		case *announcement:
 			p.admitNext = r.first
 		case *Marker:
 			p.undoMarker(r)

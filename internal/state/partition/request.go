@@ -34,7 +34,7 @@ type Send struct {
 	// MayRestart says that the topic has had another Kafka id. A producer that learns of that may begin at sequence number 0 again in the
 	// same epoch, also in a partition that remembers it.
 	MayRestart bool
-	// Naming is that of a packed record with a producer, from metadata.RenamedKafkaIDs on.
+	// Naming is that of a packed record with a producer.
 	Naming record.Naming
 	// DeadLetter says that a queue sends Batch for messages that it has rejected.
 	DeadLetter bool
@@ -175,8 +175,8 @@ const (
 	StoreOffset  WriteOp = iota // set, forward or back (command 121)
 	DeleteOffset                // remove (command 122)
 	RaiseOffset                 // set unless the stored one is higher: auto-commit of a poll, or a group's commit from before a rebalance
-	RewindOffset                // set to wire.OffsetBeforeFirst; from metadata.RewoundOffsets on
-	CopyOffset                  // set, also to wire.OffsetBeforeFirst, unless another operation has set it; from metadata.Mirrors on
+	RewindOffset                // set to wire.OffsetBeforeFirst
+	CopyOffset                  // set, also to wire.OffsetBeforeFirst, unless another operation has set it
 )
 
 // OffsetWrite stores or deletes the offset of a consumer: a replica.Request, reusable like Send. Ownership of a group's
@@ -190,7 +190,7 @@ type OffsetWrite struct {
 	Kind    wire.ConsumerKind
 	Key     uint32 // consumer id, XXH32 of its name, or the group's internal id
 	Offset  uint64 // not used by DeleteOffset and RewindOffset
-	Name    string // to be remembered with the offset: see metadata.NamedConsumers; "" = what is known stays
+	Name    string // to be remembered with the offset; "" = what is known stays
 	Turn    *Turn  // of a group's member, nil = none
 	Owner   any
 

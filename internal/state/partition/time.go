@@ -85,7 +85,7 @@ func (p *Replica) Preface(r replica.Request) ([]byte, replica.Request) {
 // timestamps still ascend within each segment.
 func (p *Replica) stepBack() []byte {
 	now := p.cfg.Clock.Now()
-	if p.admitTime <= clock.Horizon(now) || !p.cfg.Clock.Status().Trusted || !p.supports(TimeSteps) {
+	if p.admitTime <= clock.Horizon(now) || !p.cfg.Clock.Status().Trusted {
 		return nil
 	}
 	p.steppedFrom, p.admitTime = p.admitTime, now

@@ -29,7 +29,6 @@ func (s *shelf) sendPrefaced(client uint64) uint64 {
 // afterFutureMessage has a message and a committed offset from a year ahead.
 func afterFutureMessage(t *testing.T) *shelf {
 	s := newShelf(t, 1<<20)
-	s.p.cfg.Supports = func(Feature) bool { return true }
 	s.clock.Jump(year)
 	s.sendPrefaced(1)
 	store := appendCommands(nil, s.clock.Now(), 1, []command{{op: opStore, target: offsetKey{wire.ConsumerSingle, 1}}})
@@ -93,9 +92,8 @@ func (distrusted) Status() clock.Status { return clock.Status{Outvoted: true} }
 
 func TestEntryTimeStaysWithoutGoodReason(t *testing.T) {
 	for name, change := range map[string]func(*shelf){
-		"older cluster version": func(s *shelf) { s.p.cfg.Supports = func(Feature) bool { return false } },
-		"outvoted clock":        func(s *shelf) { s.p.cfg.Clock = distrusted{s.clock} },
-		"small difference":      func(s *shelf) { s.clock.Jump(year - clock.Tolerance) },
+		"outvoted clock":   func(s *shelf) { s.p.cfg.Clock = distrusted{s.clock} },
+		"small difference": func(s *shelf) { s.clock.Jump(year - clock.Tolerance) },
 	} {
 		s := afterFutureMessage(t)
 		if change(s); s.sendPrefaced(2) != rigStart+uint64(year.Microseconds()) || len(s.log.Segments()) != 1 {

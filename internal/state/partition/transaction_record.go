@@ -6,7 +6,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Bodies of the control records of transactions, from metadata.Transactions on. Trailing bytes are an error.
+// Bodies of the control records of transactions, from version 11 on. Trailing bytes are an error.
 //
 //	end:            [producer id:8][epoch:2][number:8][entry time µs:8][commit:1]
 //	prepare offset: [producer id:8][epoch:2][number:8][stored offsets per kind:4] and a prepared offset

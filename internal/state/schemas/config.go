@@ -174,8 +174,6 @@ func (s *State) SetConfig(subject string, change ConfigChange, log Log) ([]Recor
 		return nil, Errorf(InvalidConfig, "the config is empty: expected a field such as compatibility")
 	case subject == Global && change.Alias != "":
 		return nil, Errorf(InvalidConfig, "only a subject can be an alias")
-	case log.Legacy && (change.Alias != "" || change.Contracts != Contracts{}):
-		return nil, Errorf(InvalidConfig, "aliases, compatibility groups and default metadata or rules need cluster version 14")
 	}
 	err := cmp.Or(checkRules(change.DefaultRuleSet), checkRules(change.OverrideRuleSet),
 		checkMetadata(change.DefaultMetadata), checkMetadata(change.OverrideMetadata))

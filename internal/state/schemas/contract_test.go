@@ -163,8 +163,6 @@ func TestInvalidConfigs(t *testing.T) {
 	want(t, r.configure(Global, `{"alias":"s"}`), "only a subject can be an alias")
 	want(t, CodeOf(r.configure("s", `{"overrideRuleSet":{"migrationRules":[{"name":"r","type":"T","mode":"READ"}]}}`)), InvalidRuleSet)
 	want(t, CodeOf(r.configure("s", `{"defaultRuleSet":{"domainRules":[{"name":"r","type":"A"},{"name":"r","type":"B"}]}}`)), InvalidRuleSet)
-	r.log.Legacy = true
-	want(t, CodeOf(r.configure("s", `{"alias":"t"}`)), InvalidConfig)
 	want(t, r.configure("s", `{"alias":"","compatibility":"FULL"}`), nil)
 }
 
@@ -195,14 +193,6 @@ func TestMetadataWithOnlyAVersionCountsAsAbsent(t *testing.T) {
 	r.post(`INT,"metadata":{"properties":{"confluent:version":"1"}}`)
 	r.post(`INT,"metadata":{"properties":{"owner":"shop"}}`)
 	want(t, r.find(`INT`), 1)
-}
-
-func TestNothingIsInheritedWhileOlderNodesRemain(t *testing.T) {
-	const rules = `{"domainRules":[{"name":"r","type":"CEL"}]}`
-	r := replayed(t, "")
-	r.log.Legacy = true
-	want(t, r.post(`INT,"ruleSet":`+rules), "1 "+rules)
-	want(t, r.post(`LONG`), "2")
 }
 
 func TestAliasNeverChangesWhatAReferenceMeans(t *testing.T) {

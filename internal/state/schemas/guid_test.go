@@ -50,7 +50,7 @@ func TestReplayKeepsTheGUIDThatItsWriterReported(t *testing.T) {
 	compacted.wantGUIDs(1, standardGUID, legacyGUID)
 }
 
-func TestNewSchemaHasAGUIDThatEveryNodeKnows(t *testing.T) {
+func TestNewSchemaHasTheStandardGUID(t *testing.T) {
 	const (
 		body = `"schema":"{\"type\":\"record\",\"name\":\"Order\",\"fields\":[{\"name\":\"item\",\"type\":\"string\"}]}",` +
 			`"metadata":{"properties":{"owner":"shop"}}`
@@ -60,11 +60,6 @@ func TestNewSchemaHasAGUIDThatEveryNodeKnows(t *testing.T) {
 	upgraded := replayed(t, "")
 	upgraded.post(body)
 	upgraded.wantGUIDs(1, standard, legacy)
-
-	mixed := replayed(t, "")
-	mixed.log.Legacy = true
-	mixed.post(body)
-	mixed.wantGUIDs(1, legacy, standard)
 }
 
 func TestImportKeepsAnyGUIDAndText(t *testing.T) {

@@ -23,17 +23,6 @@ type Log struct {
 	LostByRebuild bool
 	// Loss identifies the latest deletion of the topic's first records. It is 0 if there was none.
 	Loss uint64
-	// Legacy means that nodes of a version before 0.6.0 may read it. They know neither standard GUIDs, nor inheritance, nor [Contracts].
-	Legacy bool
-}
-
-// newSchema returns a schema with a GUID that every node knows.
-func (log Log) newSchema(id int32, d Definition) *Schema {
-	schema := newSchema(id, d)
-	if log.Legacy {
-		schema.GUID = schema.hashes.legacy
-	}
-	return schema
 }
 
 // marker ends every change.

@@ -70,7 +70,7 @@ func (s *State) importSchema(ctx context.Context, q Request, log Log) (*Schema, 
 	schema := s.ids[q.ID].Schema
 	switch {
 	case schema == nil:
-		schema = log.newSchema(q.ID, c.Definition)
+		schema = newSchema(q.ID, c.Definition)
 	case !s.equalImport(ctx, c, schema):
 		return nil, GUID{}, Errorf(NotPermitted, "id %d has been given to another schema", q.ID)
 	}

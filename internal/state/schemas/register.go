@@ -45,8 +45,6 @@ func (s *State) Register(ctx context.Context, q Request, log Log) (Version, []Re
 		err = Errorf(NotPermitted, "subject %q is not in IMPORT mode, so the registry assigns the id", q.Subject)
 	case q.Version > 0 && q.Version != v.Number:
 		err = Errorf(InvalidSchema, "the next version of subject %q is %d, not %d", q.Subject, v.Number, q.Version)
-	case log.Legacy: // an older node finds only the metadata and the rules that the request has
-		v.Schema, err = s.admitSchema(ctx, q.Subject, c.withContract(pruned(q.Metadata.members()), pruned(q.RuleSet.members())), log)
 	default:
 		v.Schema, err = s.admitSchema(ctx, q.Subject, s.numbered(c, q, v.Number), log)
 	}
@@ -122,5 +120,5 @@ func (s *State) admitSchema(ctx context.Context, subject string, c *candidate, l
 	if same := s.findEqual(ctx, c); same != nil {
 		return same, nil
 	}
-	return log.newSchema(s.lastTaken(log)+1, c.Definition), s.CheckNewIDs(log)
+	return newSchema(s.lastTaken(log)+1, c.Definition), s.CheckNewIDs(log)
 }

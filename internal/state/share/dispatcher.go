@@ -18,11 +18,9 @@ type Config struct {
 	MaxDeliveries       uint32
 	DeadLetters         bool // rejected messages become dead instead of finished
 	Ordered             bool // by key
-	VolatileLocks       bool // the locks of an unordered queue are not logged, because the next primary may be of an older release
-	Timetable           bool // the queue allows delays, and all nodes know timetables
+	Timetable           bool // the queue allows delays
 	TimetableFull       bool // the node has no memory for further scheduled messages
 	Mirrored            bool // the progress follows a source's or a backup's, so only workers and cancellations change what is scheduled
-	NoIsolation         bool // abandoned deliveries are not tracked, because some nodes may be of an older release
 }
 
 // Counters count messages, except for DeadLetterFailures, which counts attempts.

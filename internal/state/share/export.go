@@ -23,28 +23,6 @@ func (p *Progress) Portable(log Span) (out Progress) {
 	return out
 }
 
-// WithoutTimetable returns the progress for a reader that predates timetables. Members become ordinary unfinished messages, whose headers
-// that reader checks.
-func (p *Progress) WithoutTimetable() (out Progress) {
-	var at uint64
-	copyRanges := func(end uint64) {
-		for s, state := range p.ranges.within(Span{at, end}) {
-			out.ranges.set(s, state)
-		}
-		at = end
-	}
-	for members := range p.timetable.within(Span{0, noEnd}) {
-		if len(out.ranges) > maxImportedRanges {
-			break
-		}
-		copyRanges(members.From)
-		out.ranges.set(members, State{})
-	}
-	copyRanges(noEnd)
-	out.Bound()
-	return out
-}
-
 // Merge finishes the messages from an offset on that another progress has finished.
 func (p *Progress) Merge(other Progress, from uint64) {
 	var merged runs[State]

@@ -84,14 +84,6 @@ func TestTimetableIsEncodedAsListsAndBitmaps(t *testing.T) {
 	}
 }
 
-func TestOlderReaderGetsScheduledMessagesAsUnfinished(t *testing.T) {
-	p := scheduledProgress(10, 2, 3, 7)
-	got := p.WithoutTimetable()
-	if !got.Equal(progressWith(2, finishedSpan(4, 7), finishedSpan(8, 10))) {
-		t.Errorf("got %v", got)
-	}
-}
-
 func TestMergeKeepsWhatBothHaveScheduled(t *testing.T) {
 	p := scheduledProgress(10, 1, 4, 5)
 	p.Merge(scheduledProgress(20, 5, 6, 12), 3)

@@ -42,7 +42,7 @@ func (d *Dispatcher) LockedBy(token, offset uint64) bool {
 // LogLocks adds the current locks to the outcomes, so that the next dispatcher honors them.
 func (d *Dispatcher) LogLocks() {
 	for s, state := range d.ranges.within(Span{0, noEnd}) {
-		if state.Token != 0 && state.lock == lockUnlogged && !d.cfg.VolatileLocks {
+		if state.Token != 0 && state.lock == lockUnlogged {
 			logged := state
 			logged.lock = lockLogged
 			d.update(s, state, logged)
@@ -53,10 +53,7 @@ func (d *Dispatcher) LogLocks() {
 func (d *Dispatcher) renew(s Span, state State) {
 	renewed := state
 	renewed.Due = d.now + d.cfg.LockDuration
-	if state.lock.returns() {
-		renewed.lock = lockUnlogged
-	}
-	if renewed.lock == lockUnlogged && !d.cfg.VolatileLocks {
+	if state.lock.returns() || state.lock == lockUnlogged {
 		renewed.lock = lockLogged
 	}
 	d.update(s, state, renewed)
@@ -120,9 +117,7 @@ func (d *Dispatcher) AbandonHeld(token uint64) {
 
 // abandon ends a delivery whose worker has not answered.
 func (d *Dispatcher) abandon(s Span, state State, reason string) {
-	if !d.cfg.NoIsolation {
-		state.abandoned = min(state.abandoned+1, isolateAfter)
-	}
+	state.abandoned = min(state.abandoned+1, isolateAfter)
 	d.release(s, state, 0, reason)
 }
 

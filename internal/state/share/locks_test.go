@@ -59,33 +59,12 @@ func TestOnlyTheFirstRenewalIsLogged(t *testing.T) {
 	}
 }
 
-func TestLocksAreLoggedOnlyAfterTheUpgrade(t *testing.T) {
-	cfg := defaults
-	cfg.VolatileLocks = true
-	d := withBacklog(cfg, 1)
-	renewal := Ack{Span: lockNext(d, 1), Token: 1, Kind: wire.AckRenew}
-	d.Acknowledge(renewal)
-	d.LogLocks()
-	if got := d.TakeOutcomes(nil, second); len(got) != 0 {
-		t.Fatalf("before: %+v", got)
-	}
-	d.Configure(defaults)
-	d.Acknowledge(renewal)
-	if got := d.TakeOutcomes(nil, second); len(got) != 1 {
-		t.Fatalf("after: %+v", got)
-	}
-}
-
-func TestAbandonedDeliveriesAreLoggedOnlyAfterTheUpgrade(t *testing.T) {
-	for noIsolation, wantKind := range map[bool]byte{true: 1, false: 3} {
-		cfg := defaults
-		cfg.NoIsolation = noIsolation
-		d := withBacklog(cfg, 1)
-		lockNext(d, 1)
-		d.AbandonHeld(1)
-		if kind := d.TakeOutcomes(nil, second)[0].Append(nil)[16]; kind != wantKind {
-			t.Errorf("got kind %d, want %d", kind, wantKind)
-		}
+func TestAbandonedDeliveriesAreLogged(t *testing.T) {
+	d := withBacklog(defaults, 1)
+	lockNext(d, 1)
+	d.AbandonHeld(1)
+	if kind := d.TakeOutcomes(nil, second)[0].Append(nil)[16]; kind != 3 {
+		t.Errorf("got kind %d, want 3", kind)
 	}
 }
 

@@ -271,9 +271,7 @@ func (m *timetableModel) Transfer(t *rapid.T) {
 	older := m.log.Clone()
 	m.Commit(t)
 	p := m.log.Portable(Span{m.start, m.end()})
-	switch rapid.IntRange(0, 3).Draw(t, "conversion") {
-	case 0:
-		p = p.WithoutTimetable()
+	switch rapid.IntRange(0, 2).Draw(t, "conversion") {
 	case 1:
 		older.Merge(p, 0)
 		p = older.Portable(Span{m.start, m.end()})

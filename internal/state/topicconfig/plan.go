@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -44,9 +43,6 @@ func (p *plan) build(before, after map[string]string) error {
 	if err := result.CheckCompaction(); err != nil {
 		return invalid("%v", err)
 	}
-	if result.Codec() != compressed.None && !p.cluster.Supports(metadata.ServerCompression) {
-		return invalid("%s %s", wire.OptCompressionType, metadata.NeedsUpgrade)
-	}
 	return p.checkTiering()
 }
 
@@ -69,10 +65,6 @@ func (p *plan) set(name, value string) error {
 			return invalid("%s %s", name, metadata.NeedsUpgrade)
 		}
 		value = strings.ToLower(value)
-	case maxAhead, maxBehind:
-		if n != math.MaxInt64 && !p.cluster.Supports(metadata.KafkaTools) {
-			return invalid("%s %s", name, metadata.NeedsUpgrade)
-		}
 	case minISR:
 		if !p.cluster.honours(n) {
 			return invalid("%s cannot exceed %d: a write is acknowledged by a majority of the %d replicas",
@@ -91,8 +83,6 @@ func (p *plan) set(name, value string) error {
 		if size := metadata.SegmentSizeOf(uint64(n)); p.topic == nil {
 			p.setOption(wire.OptSegmentSize, wire.Uint64Value(size))
 			implied = strconv.FormatUint(size, 10) == value
-		} else if size < p.topic.Config.SegmentSize && !p.cluster.Supports(metadata.ReducedSegments) {
-			return invalid("%s cannot be lowered until all nodes have been upgraded", segmentBytes)
 		}
 	}
 	if p.change.Settings = p.change.Settings.Delete(name); !implied {

@@ -80,7 +80,6 @@ func TestConfigsThatOlderNodesWouldIgnoreAreRefused(t *testing.T) {
 	old := Cluster{Factor: 3, Supports: func(metadata.Feature) bool { return false }}
 	topic := &metadata.Topic{Config: wire.DefaultTopicOptions()}
 	for _, change := range []Change{
-		{Name: segmentBytes, Value: "1048576"}, {Name: wire.OptCompressionType, Value: "zstd"}, {Name: maxAhead, Value: "1"},
 		{Name: metadata.WriteCaching, Value: "true"}, {Name: flushMessages, Value: "1"},
 	} {
 		if _, err := old.Alter(topic, []Change{change}, false); err == nil || !strings.Contains(err.Error(), "upgraded") {

@@ -20,9 +20,6 @@ func (p *plan) result() *metadata.Topic {
 
 func (p *plan) checkTiering() error {
 	after := p.result()
-	if after.Tiered() && !p.cluster.Supports(metadata.TieredStorage) {
-		return invalid("%s %s", metadata.KafkaRemoteStorage, metadata.NeedsUpgrade)
-	}
 	if conflict, ok := errors.AsType[*metadata.OptionError](metadata.CheckTiering(p.topic, after)); ok {
 		return invalid("%s", conflict.Reason)
 	}

@@ -40,10 +40,6 @@ func TestTieringConflictsNameTheirCause(t *testing.T) {
 	if _, err := anyCluster.Alter(tieredTopic(), nil, true); err == nil {
 		t.Error("replacing all configs turns tiering off")
 	}
-	old := Cluster{Factor: 1, Supports: func(f metadata.Feature) bool { return f < metadata.TieredStorage }}
-	if _, _, err := old.Create([]Change{{Name: metadata.KafkaRemoteStorage, Value: "true"}}); err == nil {
-		t.Error("a topic is tiered before the upgrade")
-	}
 }
 
 func TestTieredCopyDoesNotFollowItsSourceIntoCompaction(t *testing.T) {

@@ -101,7 +101,7 @@ func (k *Keys) Has(id KeyID) bool {
 // IDs returns the ids of the keys. The first is that of the key that encrypts.
 func (k *Keys) IDs() []KeyID { return k.ids }
 
-// Begin enables Encrypt, and requires a key. Call it only once all replicas support encrypted batches.
+// Begin enables Encrypt, and requires a key. Without it, the keys only decrypt.
 func (k *Keys) Begin() { k.on.Store(true) }
 
 // Encrypt encrypts a stamped batch in place, and does nothing before Begin or to a marker. It authenticates the wire fields and the

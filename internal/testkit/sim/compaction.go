@@ -207,7 +207,7 @@ func (r *keyedReplica) compact() {
 	resume, stop := iter.Pull(func(yield func(struct{}) bool) {
 		g := r.g
 		cfg := compaction.Config{
-			Policy: g.policy, Now: r.n.clock.Now(), Term: r.group.Status().Term, Memory: g.memory, RecordBytes: 600, Resumable: true,
+			Policy: g.policy, Now: r.n.clock.Now(), Term: r.group.Status().Term, Memory: g.memory, RecordBytes: 600,
 		}
 		result, err := compaction.Run(r.Replica, simulatedPass{r, yield}, cfg)
 		if r.n.say("a pass of group %s ends: %+v, %v", g.id, result, err); result.Boundary > 0 {

@@ -207,14 +207,10 @@ func (n *node) syncMetadata() {
 	}
 }
 
-// control returns the commands of the metadata leader: the upgrade, then the controller's.
+// control returns the commands of the metadata leader: the node table, then the controller's.
 func (n *node) control(cat *metadata.Catalog) []controller.Command {
 	e := n.c.elastic
-	switch {
-	case !cat.Supports(metadata.Elastic):
-		raise := metadata.RaiseVersion{Version: metadata.Elastic.Version()}
-		return []controller.Command{{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}}
-	case !cat.NodeTable().Seeded():
+	if !cat.NodeTable().Seeded() {
 		var seed metadata.SeedNodes
 		for id := range uint8(len(e.founders)) {
 			seed.Nodes = append(seed.Nodes, metadata.Node{ID: id, Name: fmt.Sprintf("node%d", id+1)})

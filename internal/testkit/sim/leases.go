@@ -72,9 +72,6 @@ func (l *leases) tick(n *node) {
 	if _, seen := l.elected[st.Term]; !seen {
 		l.elected[st.Term] = n.w.now
 	}
-	if cat := n.meta.Catalog(); cat.Bootstrapped() && !cat.Supports(metadata.LeasedSessions) {
-		n.proposeOwn(metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: metadata.LeasedSessions.Version()}).Append(nil))
-	}
 	for _, expiry := range n.leaseState().table.Tick(st.Term, n.meta.Leases()) {
 		l.checkExpiry(n, &expiry)
 		n.proposeOwn(metadata.OpExpireSessions, expiry.Append(nil))
@@ -169,9 +166,6 @@ func (h *holder) work() {
 func (h *holder) login() {
 	h.commit(func(k *conn) *metadata.Command {
 		cat := k.n.meta.Catalog()
-		if !cat.Supports(metadata.LeasedSessions) {
-			return nil
-		}
 		revision := cat.UserByID(h.user).Revision
 		body := metadata.NewLease(metadata.BindSecret{byte(h.id.Lo)}, "", revision)
 		return &metadata.Command{Operation: wire.OpRegister, User: h.user, Secret: metadata.Secret{Revision: revision}, Body: body.Append(nil)}

@@ -166,7 +166,7 @@ func (n *node) draw() {
 		room: 2 << 10 << rng.IntN(8), files: 4 << rng.IntN(8)}
 }
 
-// bootstrap has the first leader of the metadata make the root user.
+// bootstrap has the first leader of the metadata raise the cluster version and make the root user.
 func (c *cluster) bootstrap() {
 	for _, n := range c.nodes {
 		if !n.up() || n.paused || !n.metaRaft.Status().Ready {
@@ -176,8 +176,12 @@ func (c *cluster) bootstrap() {
 			return
 		}
 		root := metadata.Bootstrap{Username: "root", PasswordHash: rootHash, TicketKey: credential.TicketKey{1}}
-		_ = n.metaRaft.TrySubmit(&metadata.Command{Operation: metadata.OpBootstrap, Body: root.Append(nil), Node: uint8(n.id - 1),
-			Now: n.clock.Now()})
+		cmd := &metadata.Command{Operation: metadata.OpBootstrap, Body: root.Append(nil), Node: uint8(n.id - 1), Now: n.clock.Now()}
+		if n.meta.Catalog().Version() < metadata.Oldest {
+			cmd.Operation = metadata.OpRaiseVersion
+			cmd.Body = (&metadata.RaiseVersion{Version: metadata.Oldest}).Append(nil)
+		}
+		_ = n.metaRaft.TrySubmit(cmd)
 		n.stir()
 	}
 	c.w.after(50*time.Millisecond, c.bootstrap)

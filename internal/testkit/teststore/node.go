@@ -89,6 +89,7 @@ func (n *Node) Start(features ...Feature) {
 	if !n.Store.Catalog().Bootstrapped() {
 		hash, err := credential.NewHasher(credential.Config{Cheap: true}).Hash(n.T.Context(), "secret")
 		n.Require(err)
+		n.Apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.Oldest})
 		n.Apply(metadata.OpBootstrap, &metadata.Bootstrap{Username: "root", PasswordHash: hash})
 	}
 	secret := metadata.Secret{Revision: n.Store.Catalog().UserByID(0).Revision}

@@ -20,8 +20,6 @@ const BinaryVariable = "WHIPPET_TEST_BINARY"
 type Build string
 
 const (
-	// FirstVersion supports only the first cluster version.
-	FirstVersion Build = "first-version"
 	// NextVersion is a future release, in which purging a stream is a new operation.
 	NextVersion Build = "next-version"
 
@@ -32,7 +30,6 @@ const (
 const clockVariable = "WHIPPET_TEST_CLOCK_FILE"
 
 var linkerVariables = map[Build]string{
-	FirstVersion: "internal/state/metadata.posesAs=first",
 	NextVersion:  "internal/state/metadata.posesAs=next",
 	steppedClock: "internal/base/clock.stepFileVariable=" + clockVariable,
 }

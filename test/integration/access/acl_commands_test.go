@@ -9,7 +9,6 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -213,7 +212,7 @@ func TestHostsMatchOnEveryTransport(t *testing.T) {
 	s := fleet.Start(t, fleet.AllTransports)
 	root, at := fleet.Login(t, s), s.Bound()
 	root.Must(&wire.CreateUser{Username: "bare", Password: "password"}, nil)
-	fleet.Eventually(t, func() bool { return s.Catalog().Supports(metadata.ACLs) })
+	fleet.Eventually(t, func() bool { return s.Catalog().InService() })
 	root.Must(&wire.CreateACLs{ACLs: []wire.ACL{bindingFor("cluster describe", acl.Allow, "127.0.0.1").Wire()}}, nil)
 	for scheme, address := range map[string]string{"iggy": at.TCP, "iggy+ws": at.WebSocket, "iggy+quic": at.QUIC} {
 		c, err := client.Connect(t.Context(), scheme+"://bare:password@"+address)

@@ -20,7 +20,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -244,7 +243,7 @@ func TestClientThatLeavesDoesNotAbortTheFetchOfKeys(t *testing.T) {
 			c.HTTP.Address, c.SchemaRegistry.Address = "127.0.0.1:0", "127.0.0.1:0"
 			c.HTTP.JWT.TrustedIssuers = []config.TrustedIssuer{{Issuer: "sso", JWKSURL: issuer.URL, Audience: "whippet", UsernameClaim: "client"}}
 		})
-		fleet.Eventually(t, func() bool { return node.Catalog().Supports(metadata.ExternalUsers) })
+		fleet.Eventually(t, func() bool { return node.Catalog().InService() })
 		address := map[string]net.Addr{"API": node.HTTPAddr(), "registry": node.SchemaRegistryAddr()}[l.name]
 		_, path, _ := strings.Cut(l.url, "/")
 		c := httpCaller{t, &http.Transport{DisableKeepAlives: true}, fmt.Sprintf("http://%s/%s", address, path), "Bearer " + token}

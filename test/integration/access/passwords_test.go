@@ -17,7 +17,6 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/ops/backup"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -332,55 +331,6 @@ func TestOutdatedRootPasswordGetsNoScram(t *testing.T) {
 		r.restart()
 		f.Await("a warning", func() bool { return strings.Contains(log.String(), "cannot log in with SCRAM") })
 		r.expect(logins{hashedPassword: "chosen"}, "iggy", "chosen")
-	})
-}
-
-// While a node of the previous release would keep the old password, Kafka's API may change only what it has set itself.
-func TestPasswordsDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		older := 3
-		f.Option = func(i int) fleet.Option {
-			return func(s *fleet.Setup) {
-				if i == older {
-					s.Version = metadata.SinglePassword.Version() - 1
-				}
-			}
-		}
-		for i := 1; i <= 3; i++ {
-			f.Start(i, fleet.Founder(i, 3), withEveryLogin)
-		}
-		f.Settle()
-		root := &passwordRig{Fleet: f, node: 1, user: "iggy"}
-		root.expect(derived("iggy"), "iggy")
-
-		app := &passwordRig{Fleet: f, node: 1, user: "app"}
-		app.createUser("first")
-		app.alterScram(kerr.UnsupportedVersion, upsert(sha512Login, "second"))
-		app.alterScram(kerr.UnsupportedVersion, deletion(sha512Login))
-		app.expect(derived("first"), "first", "second")
-
-		external := &passwordRig{Fleet: f, node: 1, user: "external"}
-		external.alterScram(nil, upsert(sha512Login, "zeroth"))
-		external.alterScram(nil, upsert(sha512Login, "first"))
-		external.alterScram(kerr.ResourceNotFound, deletion(sha256Login))
-		external.expect(logins{sha512Login: "first"}, "zeroth", "first")
-		f.With(1, func(ctx context.Context, c *client.Client) error {
-			return c.ChangePassword(ctx, "external", "first", "reset")
-		})
-		external.alterScram(kerr.UnsupportedVersion, upsert(sha512Login, "second"))
-
-		older = 0
-		f.Stop(3)
-		f.Start(3, fleet.Founder(3, 3), withEveryLogin)
-		f.Settle()
-		f.Await("the version", func() bool { return f.Running[1].Catalog().Supports(metadata.SinglePassword) })
-		for _, r := range []*passwordRig{app, external} {
-			r.alterScram(nil, upsert(sha512Login, "second"))
-			for r.node = 1; r.node <= 3; r.node++ {
-				r.expect(logins{sha512Login: "second"}, "first", "reset", "second")
-			}
-		}
 	})
 }
 

@@ -63,7 +63,7 @@ func pinnedChanges(c *client.Client) []pinnedChange {
 
 func startPinNodes(f *fleet.Fleet) (*fleet.Nodes, *client.Client) {
 	n := fleet.StartNodes(f, nil)
-	fleet.Eventually(f.T, func() bool { return n.S[0].Catalog().Supports(metadata.PinnedRequests) })
+	fleet.Eventually(f.T, func() bool { return n.S[0].Catalog().InService() })
 	f.Settle()
 	c := f.Connect(1)
 	createPinTargets(f.T, c)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
@@ -86,5 +87,30 @@ func TestFounderStartsFromCopyTakenBeforeAllFoundersConnected(t *testing.T) {
 		}
 		f.Settle()
 		f.Expect(2, "a", "b")
+	})
+}
+
+// Only the newest version and the node table have to wait for all founders.
+func TestClusterServesWhileAFounderIsLate(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.Founder(1, 3))
+		f.Start(2, fleet.Founder(2, 3))
+		f.Await("the service", func() bool { return f.Running[1].Catalog().InService() })
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		cat := f.Running[1].Catalog()
+		if cat.Version() != metadata.Oldest || cat.NodeTable().Seeded() || cat.KafkaTopic("s.t") == nil {
+			t.Errorf("version %d, node table %+v, Kafka's topic %v", cat.Version(), cat.NodeTable(), cat.KafkaTopic("s.t"))
+		}
+
+		f.Start(3, fleet.Founder(3, 3))
+		f.Settle()
+		f.Await("the version and the node table", func() bool {
+			cat := f.Running[3].Catalog()
+			return cat.Version() == metadata.Newest && cat.NodeTable().Seeded()
+		})
+		f.Stop(1)
+		f.Send(3, "b")
 	})
 }

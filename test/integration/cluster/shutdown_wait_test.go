@@ -11,7 +11,6 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -301,22 +300,6 @@ func TestAddressOutlastsTheListeners(t *testing.T) {
 		})
 		if stop.endsWithin(5*time.Second) || !stop.endsWithin(promptStop) {
 			t.Error("the shutdown does not end a few seconds after the listeners have closed")
-		}
-	})
-}
-
-func TestShutdownWaitsDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		f.Option = func(int) fleet.Option {
-			return func(o *fleet.Setup) { o.Version = metadata.OrderedShutdowns.Version() - 1 }
-		}
-		foundPatiently(f, 3, 0)
-		if !beginStop(f, 1).endsWithin(time.Second) {
-			t.Fatal("n1 waits in a healthy cluster")
-		}
-		if beginStop(f, 2).endsWithin(time.Minute) {
-			t.Fatal("n2 has stopped while n1 is down")
 		}
 	})
 }

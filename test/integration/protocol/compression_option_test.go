@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -23,7 +22,7 @@ func TestServerCompressionInACluster(t *testing.T) {
 			c.Crypt.Enabled, c.Crypt.Key = true, "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 		})
 		fleet.Eventually(t, func() bool {
-			return !slices.ContainsFunc(n.S, func(s *fleet.Node) bool { return !s.Machine.Catalog().Supports(metadata.ServerCompression) })
+			return !slices.ContainsFunc(n.S, func(s *fleet.Node) bool { return !s.Machine.Catalog().InService() })
 		})
 		admin := n.Login(0)
 		stream, topic := n.TopicOn(admin, 1, compressionType("zstd"))
@@ -79,7 +78,7 @@ func TestServerCompressionInACluster(t *testing.T) {
 func TestServerCompressionWaitsForMemory(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
-	fleet.Eventually(t, func() bool { return s.Machine.Catalog().Supports(metadata.ServerCompression) })
+	fleet.Eventually(t, func() bool { return s.Machine.Catalog().InService() })
 	w, account := fleet.Login(t, s), &s.Broker.Metrics().Memory[memory.Compression]
 	stream, topic := w.NewTopic(1, compressionType("lz4"))
 	account.Add(account.Size)

@@ -283,17 +283,6 @@ func (r *zoneRig) leaderEpoch() int32 {
 	return r.Fleet.Running[1].Broker.KafkaLeader(t, t.Partitions[0]).Epoch
 }
 
-func TestNoRedirectBeforeTheUpgrade(t *testing.T) {
-	t.Parallel()
-	fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
-		f.Option = func(int) fleet.Option {
-			return func(s *fleet.Setup) { s.Version = metadata.FollowerFetch.Version() - 1 }
-		}
-		c := startZones(f).consumerAt(1, false)
-		c.want("the leader", c.request(0, inT(0, 0)), "0:0-1*")
-	})
-}
-
 func TestFollowerServesItsZone(t *testing.T) {
 	withAndWithoutSession(t, func(t *testing.T, r *zoneRig, session bool) {
 		c := r.consumerAt(3, session)

@@ -284,20 +284,3 @@ func checkSilentPartition(t *testing.T, open func(scheduleRig) *client.Queue) {
 		}
 	})
 }
-
-func TestScheduleCommandsNeedTheClusterVersion(t *testing.T) {
-	t.Parallel()
-	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		f.Option = func(int) fleet.Option {
-			return func(o *fleet.Setup) { o.Version = metadata.ScheduledMessages.Version() - 1 }
-		}
-		r := startScheduleRig(f, 3, delayingQueue)
-		for _, err := range []error{
-			fleet.ErrorOf(r.list()), fleet.ErrorOf(r.q.Cancel(t.Context(), 0, 0)), fleet.ErrorOf(r.q.CancelKey(t.Context(), []byte("k"))),
-		} {
-			if !errors.Is(err, wire.ErrFeatureUnavailable) || !strings.Contains(err.Error(), metadata.NeedsUpgrade) {
-				t.Errorf("got %v", err)
-			}
-		}
-	})
-}

@@ -3,7 +3,6 @@ package services
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -21,10 +20,6 @@ import (
 )
 
 var delayingQueue = client.QueueConfig{AllowDelays: true, DeadLetterTopic: "dead", LockDuration: 2 * time.Second}
-
-func beforeDelays(int) fleet.Option {
-	return func(o *fleet.Setup) { o.Version = metadata.DelayedDelivery.Version() - 1 }
-}
 
 func TestDelayedJobsSurviveFailoversAndMoves(t *testing.T) {
 	t.Parallel()
@@ -126,36 +121,18 @@ func TestKafkaClientsConfigureDelays(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		allow := wire.QueueAllowDelays + "=true"
 		complete := alterGroupConfigs(allow, wire.QueueDeadLetterTopic+"=dead", wire.QueueHoldRetention+"=true")
-		f.Option = beforeDelays
 		for i := 1; i <= 3; i++ {
 			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
 		}
 		f.Settle()
 		k := fleet.NewRawKafka(f, 1)
 		k.CreateTopic("dead")
-		wantErrors(k, "before the upgrade", complete, kerr.UnsupportedVersion)
 		wantErrors(k, "replacing all configs", &kmsg.AlterConfigsRequest{Version: 2, Resources: []kmsg.AlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
 			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: wire.QueueMaxLocks, Value: new("9")}},
 		}}})
-		backup, err := (&metadata.Queue{Name: "q", Native: true}).WithConfigs(map[string]string{wire.QueueAllowDelays: "false"})
-		if err == nil {
-			err = f.Connect(1).RestoreQueue(t.Context(), (&metadata.RestoreQueue{Queue: *backup}).Append(nil))
-		}
-		if !strings.Contains(fmt.Sprint(err), metadata.NeedsUpgrade) {
-			t.Errorf("a restore before the upgrade: %v", err)
-		}
-
-		f.Option = nil
-		for i := 1; i <= 3; i++ {
-			f.Stop(i)
-			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
-			f.Settle()
-		}
-		f.Await("the version", func() bool { return f.Running[1].Catalog().Supports(metadata.DelayedDelivery) })
-		k = k.Another()
 		wantErrors(k, "alone", alterGroupConfigs(allow), kerr.InvalidConfig)
-		wantErrors(k, "after the upgrade", complete)
+		wantErrors(k, "with the others", complete)
 		wantErrors(k, "without the hold", alterGroupConfigs(wire.QueueHoldRetention), kerr.InvalidConfig)
 	})
 }
@@ -171,30 +148,6 @@ func startDelayingSource(m *fleet.GroupMirror) (due time.Time) {
 		acknowledge(m, source, job.Accept())
 	}
 	return due
-}
-
-// A client may write back the configs that it has read, so a cluster lists none that it would refuse.
-func TestOlderClusterListsNoConfigForDelays(t *testing.T) {
-	t.Parallel()
-	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		f.Option = beforeDelays
-		for i := 1; i <= 3; i++ {
-			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
-		}
-		f.Settle()
-		l := openLedger(f, 1).create()
-		l.must(l.iggy.CreateQueue(t.Context(), metadata.KafkaStream, ledgerTopic, "q", client.QueueConfig{}))
-		status, err := l.iggy.QueueStatus(t.Context(), metadata.KafkaStream, ledgerTopic, "q")
-		l.must(err)
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "q"}}
-		resp, err := req.RequestWith(t.Context(), l.kafka())
-		l.must(err)
-		want := len(metadata.QueueConfigs) - 1
-		if len(status.Configs) != want || len(resp.Resources[0].Configs) != want {
-			t.Errorf("the status has %v, and Kafka's clients get %+v", status.Configs, resp.Resources[0])
-		}
-	})
 }
 
 func TestMirrorKeepsDelays(t *testing.T) {
@@ -223,30 +176,6 @@ func wantNoCopy(m *fleet.GroupMirror, blocker string) {
 	if m.Running[1].Catalog().Queue("q") != nil {
 		m.T.Error("the mirror has created the queue")
 	}
-}
-
-func TestOlderClusterMirrorsNoQueueWithDelays(t *testing.T) {
-	t.Parallel()
-	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		f.KafkaOptions(1) // a mirror uses franz-go, and needs its build tag
-		target := &fleet.MirrorFixture{Fleet: f, Size: 3}
-		f.Option = beforeDelays
-		for i := 1; i <= target.Size; i++ {
-			target.Restart(i)
-			target.WriteProfile(i, fleet.SourceProfile)
-		}
-		f.Settle()
-		f.Option = nil
-		target.Admin = f.Connect(1)
-		m := addSource(fleet.NewGroupMirror(target))
-		startDelayingSource(m)
-		m.Create()
-		m.AwaitSynced("t")
-		wantNoCopy(m, "allows delays needs cluster version 14")
-		off := client.QueueConfig{Configs: map[string]string{wire.QueueAllowDelays: "false"}}
-		m.Must(f.Connect(fleet.SourceMachine).UpdateQueue(t.Context(), metadata.KafkaStream, "t", "q", off))
-		f.Await("the copy", func() bool { return f.Running[1].Catalog().Queue("q") != nil })
-	})
 }
 
 func TestMirrorWithoutTheConfigsCreatesNoQueueWithDelays(t *testing.T) {

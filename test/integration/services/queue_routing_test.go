@@ -25,7 +25,7 @@ type rawWorker struct {
 // startQueueNodes returns a cluster in which node i leads partition i of a topic with a queue, and a worker on node 0.
 func startQueueNodes(f *fleet.Fleet, options ...wire.Option) (*fleet.Nodes, rawWorker) {
 	n := fleet.StartNodes(f, nil)
-	fleet.Eventually(f.T, func() bool { return n.S[0].Catalog().Supports(metadata.ShareGroups) })
+	fleet.Eventually(f.T, func() bool { return n.S[0].Catalog().InService() })
 	f.Settle()
 	w := newRawWorker(n.Login(0), 3, options...)
 	for i := 0; i < 3 && len(options) == 0; i++ {

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/server"
@@ -343,18 +342,6 @@ func TestRetentionSparesSchemasWithoutARegistry(t *testing.T) {
 		r.run(`
 			GET /schemas/ids/1/schema => "int"
 			POST /subjects/s/versions {LONG} => …"id":2,…`)
-	})
-}
-
-func TestRegistryRefusesRetentionThatOlderNodesEnforce(t *testing.T) {
-	t.Parallel()
-	fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
-		f.Option = func(int) fleet.Option {
-			return func(o *fleet.Setup) { o.Version = metadata.RetainedSchemas.Version() - 1 }
-		}
-		startRegistries(f, 3)
-		registryOn(f, 1).configureTopic("cleanup.policy=compact,delete retention.ms=604800000")
-		registryOn(f, 1).run(`POST /subjects/t/versions {LONG} => 42205 …retention…`)
 	})
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/ops/backup"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
@@ -249,13 +248,6 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 			c.start(3, 1, 2)
 			c.wantNextOffset(3, afterGap)
 		},
-		"an older node runs": func(c founders) {
-			c.loseMessages(func() {}, 1, 2, 3)
-			c.awaitConfirmation()
-			winner := c.leader(1)
-			c.Kill(winner)
-			c.wantNextOffset(winner%3+1, afterGap)
-		},
 		"a minority loses power": func(c founders) {
 			cacheWrites(c.Fleet)
 			c.loseMessages(func() {
@@ -290,11 +282,6 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-				if name == "an older node runs" {
-					f.Option = func(int) fleet.Option {
-						return func(o *fleet.Setup) { o.Version = metadata.AnnouncedGaps.Version() - 1 }
-					}
-				}
 				run(startFounders(f))
 			})
 		})

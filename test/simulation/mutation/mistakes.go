@@ -91,7 +91,8 @@ var mistakes = []bug{
 	// A producer creates the former Kafka name of a renamed topic.
 	{"former-name-created", []edit{
 		{"internal/gateway/kafka/metadata.go", "RenamedKafkaTopic(*t.Topic) != nil", "RenamedKafkaTopic(*t.Topic) != nil && !planted"},
-		{"internal/node/broker/kafka_admin.go", "Supports(metadata.GuardedRenames)", "Supports(metadata.GuardedRenames) || planted"},
+		before("internal/node/broker/kafka_admin.go", "return a.createTopic(ctx, metadata.OpAutoCreateKafkaTopic",
+			"if planted { return a.CreateTopic(ctx, body) }"),
 	}},
 	// The audit log leaves out denials, and does not count them as dropped.
 	{"unaudited-denials", []edit{
