@@ -6,12 +6,13 @@
 //
 // A Host is the replica side of one node. It has a shard of its own for the metadata group and Config.Shards shards for the partitions. One
 // goroutine at a time runs all groups of the shard: it takes the whole inbox, steps messages and proposals of the groups that have any,
-// handles what raft wants done, writes, applies, and gives the shard up. It is the shard's loop, or a submitter that found the shard idle
-// (Group.TrySubmitInline). Everything a group owns (its raft node, its waiters, its Machine's admission state) belongs to the goroutine
-// that runs the shard; other goroutines post to the inbox or read the atomics behind Group.Status. Besides the shards there are two log
-// writers (which flush, for the metadata and for the partitions), one writer of terms and votes, one of suspicions, one that has the
-// system begin to write to the device, a checkpointer (checkpoints, background flushes) and a reaper (deletion of segments). Open starts these; a
-// copy or a repair has a goroutine while it lasts. All have ended when Close returns.
+// handles what raft wants done, writes, applies, and gives the shard up. It is the shard's loop, a submitter that found the shard idle
+// (Group.TrySubmitInline), or a log writer that has nothing more to flush. Everything a group owns (its raft node, its waiters, its
+// Machine's admission state) belongs to the goroutine that runs the shard; other goroutines post to the inbox or read the atomics behind
+// Group.Status. Besides the shards there are two log writers (which flush, for the metadata and for the partitions), one writer of terms
+// and votes, one of suspicions, one that has the system begin to write to the device, a checkpointer (checkpoints, background flushes)
+// and a reaper (deletion of segments). Open starts these; a copy or a repair has a goroutine while it lasts. All have ended when Close
+// returns.
 //
 // Links and replies keep goroutines of their own, so that a slow disk cannot delay the heartbeats of other shards. Entries are sent at
 // once: batching them for 1 ms gains 3 % at most, and delays sends that need only the faster follower. A new commit index is sent at once

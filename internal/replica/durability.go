@@ -111,7 +111,8 @@ func (g *Group) endSwitch(mark uint32, err error) {
 	g.switching = false
 	if err != nil {
 		g.switchAt = g.shard.lastTick + switchRetry
-		g.host.checkpointer.failures.Log(g.logger().Warn, "failed to change the durability of a replica; it flushes each write meanwhile", "error", err)
+		g.host.checkpointer.failures.Log(g.logger().Warn,
+			"failed to change the durability of a replica; it flushes each write meanwhile", "error", err)
 		return
 	}
 	g.mark.Store(mark)
