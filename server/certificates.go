@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/nodewatch"
 )
 
 // expiryNotice is how long before its expiry a certificate causes a warning. The alert WhippetCertificateExpiring has the same threshold.
@@ -83,13 +83,13 @@ type watchedCertificate struct {
 }
 
 // inspect reloads the files if they have changed, and verifies the certificate in use.
-func (w watchedCertificate) inspect() admin.Certificate {
+func (w watchedCertificate) inspect() nodewatch.Certificate {
 	cert, reloadErr := w.files.refresh()
 	expiry, err := w.rules.checkChain(cert)
 	if leafErr := w.rules.checkLeaf(cert); leafErr != nil {
 		err = leafErr
 	}
-	status := admin.Certificate{Key: w.files.key, Expiry: expiry}
+	status := nodewatch.Certificate{Key: w.files.key, Expiry: expiry}
 	name, date := "the certificate of "+status.Key, expiry.UTC().Format(time.RFC3339)
 	switch left := time.Until(expiry); {
 	case left < 0:
@@ -126,7 +126,7 @@ func addClause(text *string, format string, args ...any) {
 // node calls add and check, and afterwards only the housekeeper calls check.
 type certificateWatch struct {
 	watched []watchedCertificate
-	last    atomic.Pointer[[]admin.Certificate]
+	last    atomic.Pointer[[]nodewatch.Certificate]
 }
 
 // add watches a certificate, and keeps one that violates the rules from replacing it. That of the link between nodes comes first.
@@ -150,7 +150,7 @@ func (w *certificateWatch) add(files *reloader[*tls.Certificate], rules *certifi
 
 // check inspects all certificates, and logs new problems and warnings.
 func (w *certificateWatch) check(log *slog.Logger) {
-	statuses := make([]admin.Certificate, len(w.watched))
+	statuses := make([]nodewatch.Certificate, len(w.watched))
 	copy(statuses, w.statuses())
 	for i, old := range statuses {
 		status := w.watched[i].inspect()
@@ -166,7 +166,7 @@ func (w *certificateWatch) check(log *slog.Logger) {
 }
 
 // statuses returns the result of the last check without I/O. It is safe for concurrent use.
-func (w *certificateWatch) statuses() []admin.Certificate {
+func (w *certificateWatch) statuses() []nodewatch.Certificate {
 	if last := w.last.Load(); last != nil {
 		return *last
 	}

@@ -149,7 +149,7 @@ func (s *Server) awaitTurnToStop(ctx context.Context) {
 	defer cancel()
 	useless := func() bool { return s.evicted.Load() || !s.broker.Alive() || s.broker.DiskStalled() }
 	dismissed := false
-	s.admin.AwaitTurnToStop(ctx, c.AddressCacheTime, useless, func() {
+	s.admin.Shutdown.AwaitTurnToStop(ctx, c.AddressCacheTime, useless, func() {
 		if !dismissed {
 			dismissed = s.dismissClients(ctx)
 		}

@@ -20,12 +20,14 @@ func (s *Server) newController() *controller.Loop {
 		Catalog:   func() *metadata.Catalog { return s.machine.Catalog() },
 		Leads:     func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
 		Status:    s.nodeStatus,
-		FreeBytes: func(ctx context.Context) map[uint8]uint64 { return s.admin.FreeBytes(ctx) },
-		Sizes:     func(ctx context.Context) map[replica.GroupID]uint64 { return s.admin.GroupSizes(ctx) },
+		FreeBytes: func(ctx context.Context) map[uint8]uint64 { return s.admin.Activity.FreeBytes(ctx) },
+		Sizes:     func(ctx context.Context) map[replica.GroupID]uint64 { return s.admin.Placement.GroupSizes(ctx) },
 		Propose:   func(ctx context.Context, c controller.Command) error { return s.command(ctx, c.Operation, c.Body) },
 		Logger:    s.log,
 
-		Moves:          func(ctx context.Context) map[replica.GroupID]controller.Progress { return s.admin.MoveProgress(ctx) },
+		Moves: func(ctx context.Context) map[replica.GroupID]controller.Progress {
+			return s.admin.Placement.MoveProgress(ctx)
+		},
 		PrepareRemoval: func(ctx context.Context, id uint8) { s.router.PrepareRemoval(ctx, cluster.NodeID(id)) },
 	})
 }

@@ -43,7 +43,7 @@ func (s *Server) startDuties() {
 	})
 	s.duties.Run(s.watchVersion)
 	s.duties.Run(s.reportMoves)
-	s.duties.Run(s.admin.WatchGroups)
+	s.duties.Run(s.admin.GroupWatch.WatchGroups)
 	s.duties.Run(s.issuers.Run)
 	if !s.cfg.Cluster.Enabled {
 		return

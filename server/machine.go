@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/topicadmin"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -49,7 +49,7 @@ func (c controls) CreateTopic(ctx context.Context, name string, partitions uint3
 	if err != nil {
 		return err
 	}
-	return c.s.admin.CreateNamedTopic(ctx, access, admin.NewKafkaTopic{Name: name, Partitions: int(partitions), Factor: -1})
+	return c.s.admin.Topics.CreateNamedTopic(ctx, access, topicadmin.NewKafkaTopic{Name: name, Partitions: int(partitions), Factor: -1})
 }
 
 func (c controls) Partition(ctx context.Context, topic string, id int) (machine.Partition, error) {

@@ -67,8 +67,8 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.storage = task.NewGroup()
 	s.storage.Run(objects.Run)
 	s.storage.Run(scrubber.Run)
-	s.storage.Run(s.admin.WatchDisk)
-	s.storage.Run(s.admin.WatchHealth)
+	s.storage.Run(s.admin.NodeWatch.WatchDisk)
+	s.storage.Run(s.admin.Health.WatchHealth)
 	if s.ports.registry != nil {
 		s.registry = registry.Start(registry.Config{Broker: s.broker, Admin: s.admin, Logger: s.log})
 	}

@@ -14,7 +14,9 @@ import (
 var (
 	signalOwners = regexp.MustCompile(`^internal/(replica|node/cluster|base/health|testkit)/`)
 	// faultReporters show a node's faults to operators, and decide nothing by them.
-	faultReporters = []string{"internal/node/admin/findings.go", "internal/node/broker/nodes.go", "internal/node/keeper/status.go"}
+	faultReporters = []string{
+		"internal/node/admin/healthcheck/findings.go", "internal/node/broker/nodes.go", "internal/node/keeper/status.go",
+	}
 )
 
 // rawSignals returns a file's uses of the signals that cluster.Mesh cannot hide: those of replica.Host, and health.Node's Faults.

@@ -103,7 +103,7 @@ func (c *call) viewTopicActivity(a *wire.TopicActivities, pin func(wire.Object) 
 		return streamActivity{s.ID, s.Name, each(s.Topics, func(t *wire.TopicActivity) topicActivity {
 			primaries := each(t.Primaries, func(node *uint32) int { return int(int32(*node)) }) // NoNode is -1
 			v := topicActivity{ID: t.ID, Name: t.Name, KafkaName: c.g.cfg.Broker.KafkaName(s.ID, t.ID), Primaries: primaries}
-			v.Mirror = apijson.TopicMirrorOf(c.g.cfg.Admin.TopicMirror(s.ID, t.ID))
+			v.Mirror = apijson.TopicMirrorOf(c.g.cfg.Admin.Mirrors.TopicMirror(s.ID, t.ID))
 			v.Pin = pin(wire.Object{Kind: wire.ObjectTopic, Stream: wire.ID(s.ID), Topic: wire.ID(t.ID)}).Text()
 			v.KafkaPin = pin(wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name(v.KafkaName)}).Text()
 			if who != nil {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/actioncheck"
 )
 
 // maxActionChecks bounds the work of one request: a check may visit every topic.
@@ -13,7 +13,7 @@ const maxActionChecks = 100
 // allowedActions tells the caller which actions it may perform.
 func allowedActions(c *call) error {
 	var b struct {
-		Checks []admin.ActionCheck `json:"checks"`
+		Checks []actioncheck.ActionCheck `json:"checks"`
 	}
 	c.refuseUnknown()
 	if c.body(&b, "checks"); len(b.Checks) > maxActionChecks {
@@ -26,7 +26,7 @@ func allowedActions(c *call) error {
 	if err != nil {
 		return err
 	}
-	allowed, err := c.g.cfg.Admin.AllowedActions(c.r.Context(), access, b.Checks)
+	allowed, err := c.g.cfg.Admin.Actions.AllowedActions(c.r.Context(), access, b.Checks)
 	if err != nil {
 		return &unreadable{http.StatusUnprocessableEntity, err.Error()}
 	}

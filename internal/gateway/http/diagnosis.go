@@ -19,7 +19,7 @@ func listEvents(c *call) error {
 	if err != nil {
 		return err
 	}
-	node, events, err := c.g.cfg.Admin.Events(access)
+	node, events, err := c.g.cfg.Admin.Health.Events(access)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func kafkaGroupTrend(c *call) error {
 	if err = cmp.Or(c.err, err); err != nil {
 		return err
 	}
-	trend, err := c.g.cfg.Admin.KafkaGroupTrend(c.r.Context(), access, name)
+	trend, err := c.g.cfg.Admin.GroupWatch.KafkaGroupTrend(c.r.Context(), access, name)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func iggyGroupTrend(c *call) error {
 	if err = cmp.Or(c.err, err); err != nil {
 		return err
 	}
-	trend, err := c.g.cfg.Admin.IggyGroupTrend(c.r.Context(), access, group)
+	trend, err := c.g.cfg.Admin.GroupWatch.IggyGroupTrend(c.r.Context(), access, group)
 	if err != nil {
 		return err
 	}

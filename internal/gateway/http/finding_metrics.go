@@ -1,9 +1,9 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/node/admin"
+import "github.com/whippetmq/whippet/internal/node/admin/healthcheck"
 
 // findings adds the result of the health check.
-func (s series) findings(from *admin.Service) {
+func (s series) findings(from *healthcheck.Service) {
 	const help = "Cases that `whippet cluster health` reports, as of up to 15 seconds ago. Only the controller has all kinds."
 	for _, c := range from.FindingCounts() {
 		level := "warning"

@@ -111,7 +111,7 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 	}
 	if cfg.WebUI {
 		g.routeConsole()
-		g.history = &history{source: cfg.Admin}
+		g.history = &history{source: cfg.Admin.Activity}
 		g.served.Go(func() { g.history.run(g.ctx) })
 	} else {
 		g.routeDisabledConsole()

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/activity"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -21,10 +21,10 @@ const (
 	maxSkipped = 9
 )
 
-// sampler is the part of [admin.Service] that the history reads.
+// sampler is the part of [activity.Service] that the history reads.
 type sampler interface {
 	SampleTraffic(ctx context.Context) []wire.NodeActivity
-	SampleLag() (lags []admin.TopicLag, visited int)
+	SampleLag() (lags []activity.TopicLag, visited int)
 }
 
 // history keeps the cluster's traffic and consumer lag of the last 15 minutes in memory, for the console's charts.
@@ -58,9 +58,9 @@ type trafficRates struct {
 
 type lagSample struct {
 	at        time.Time
-	total     *uint64          // nil = unknown
-	topics    []admin.TopicLag // those with a lag that is unknown or not zero
-	truncated bool             // topics omits some of them
+	total     *uint64             // nil = unknown
+	topics    []activity.TopicLag // those with a lag that is unknown or not zero
+	truncated bool                // topics omits some of them
 }
 
 // run samples until ctx ends.
@@ -149,7 +149,7 @@ func ratesBetween(before, after []wire.NodeActivity, elapsed time.Duration) *tra
 }
 
 // sumLag adds up the lag of the selected topics. It returns nil if one of them is unknown.
-func sumLag(lags []admin.TopicLag, selected func(topic uint64) bool) *uint64 {
+func sumLag(lags []activity.TopicLag, selected func(topic uint64) bool) *uint64 {
 	var total uint64
 	for _, l := range lags {
 		if !selected(l.Topic) {

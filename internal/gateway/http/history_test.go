@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/activity"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -14,7 +14,7 @@ import (
 
 // steadyCluster is one node that receives 50 messages between two samples.
 type steadyCluster struct {
-	lags     []admin.TopicLag
+	lags     []activity.TopicLag
 	visited  int
 	received uint64
 }
@@ -24,7 +24,7 @@ func (s *steadyCluster) SampleTraffic(context.Context) []wire.NodeActivity {
 	return []wire.NodeActivity{reading(1, s.received)}
 }
 
-func (s *steadyCluster) SampleLag() ([]admin.TopicLag, int) { return s.lags, s.visited }
+func (s *steadyCluster) SampleLag() ([]activity.TopicLag, int) { return s.lags, s.visited }
 
 func reading(starts, received uint64) wire.NodeActivity {
 	return wire.NodeActivity{
@@ -93,13 +93,13 @@ func TestRatesBetween(t *testing.T) {
 
 func TestLagHistoryOfSomeTopics(t *testing.T) {
 	t.Parallel()
-	many := make([]admin.TopicLag, historyTopics+1)
+	many := make([]activity.TopicLag, historyTopics+1)
 	for i := range many {
-		many[i] = admin.TopicLag{Topic: uint64(i), Messages: 1}
+		many[i] = activity.TopicLag{Topic: uint64(i), Messages: 1}
 	}
 	source := &steadyCluster{}
 	h := &history{source: source}
-	for _, source.lags = range [][]admin.TopicLag{
+	for _, source.lags = range [][]activity.TopicLag{
 		{{Topic: 1, Messages: 3}, {Topic: 2, Messages: 4}}, {{Topic: 1, Messages: 3}, {Topic: 2, Unknown: true}}, many, nil,
 	} {
 		h.sampleLag()

@@ -97,7 +97,7 @@ func (c *call) changeKafkaGroup(q wire.Request) error {
 
 // kafkaGroupSummaries lists the Kafka groups of the topics that the caller may read.
 func kafkaGroupSummaries(c *call, streams []wire.StreamActivity) (all []groupSummary, _ error) {
-	consumed, err := c.g.cfg.Admin.TopicsWithKafkaGroups(c.r.Context())
+	consumed, err := c.g.cfg.Admin.Groups.TopicsWithKafkaGroups(c.r.Context())
 	if err != nil {
 		return nil, err
 	}

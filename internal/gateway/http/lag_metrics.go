@@ -3,11 +3,11 @@ package http
 import (
 	"strconv"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/grouplag"
 )
 
 // lags adds the lag of consumer groups in the partitions that this node leads.
-func (s series) lags(from *admin.Service) {
+func (s series) lags(from *grouplag.Service) {
 	partitions, groups := from.GroupLags()
 	for _, l := range groups {
 		of := lagLabels(l)
@@ -33,7 +33,7 @@ func (s series) lags(from *admin.Service) {
 }
 
 // lagLabels gives only Kafka groups a protocol, so that the series of other groups stay as they were.
-func lagLabels(l admin.Lag, partition ...string) []string {
+func lagLabels(l grouplag.Lag, partition ...string) []string {
 	labels := append(append([]string{"stream", l.Stream, "topic", l.Topic}, partition...), "group", l.Group)
 	if l.Kafka {
 		labels = append(labels, "protocol", "kafka")

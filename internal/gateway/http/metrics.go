@@ -144,7 +144,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.count("whippet_refused_sign_ins_total", "Logins rejected for invalid credentials.", f.Refused)
 	out.count("whippet_audit_dropped_total", "Events missing from the audit log, because its file was too slow or failed.", f.AuditDropped)
 	out.count("whippet_authorization_denied_total", "Requests denied by an ACL or for lack of a permission.", f.Denied)
-	for _, cert := range c.g.cfg.Admin.Certificates() {
+	for _, cert := range c.g.cfg.Admin.NodeWatch.Certificates() {
 		out.gauge("whippet_certificate_expiry_timestamp_seconds", "Expiry of a certificate in use; for cluster.tls, of its CA if earlier.",
 			float64(cert.Expiry.Unix()), "setting", cert.Key)
 	}
@@ -160,22 +160,22 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		f.Journal.Overflows)
 	out.count("whippet_message_reads_total", "Record reads, by source: memory or disk.", f.Cached, "from", "cache")
 	out.count("whippet_message_reads_total", "Record reads, by source: memory or disk.", f.FromDisk, "from", "disk")
-	free, size, _ := c.g.cfg.Admin.DiskSpace() // zero if it is unknown
+	free, size, _ := c.g.cfg.Admin.NodeWatch.DiskSpace() // zero if it is unknown
 	out.gauge("whippet_disk_free_bytes", "Free space on the data volume in bytes.", float64(free))
 	out.gauge("whippet_disk_size_bytes", "Size of the data volume in bytes.", float64(size))
 	out.gauge("whippet_disk_reserve_bytes", "Free space below which sends are rejected, in bytes.", float64(max(f.Reserve, 0)))
 	out.gauge("whippet_disk_full", "1 while sends are rejected because the disk is full.", number(f.DiskFull))
 
 	out.compaction(f.Compaction)
-	out.scrub(c.g.cfg.Admin)
-	out.tiered(c.g.cfg.Admin)
-	out.transactions(c.g.cfg.Admin)
+	out.scrub(c.g.cfg.Admin.Scrub)
+	out.tiered(c.g.cfg.Admin.Tiering)
+	out.transactions(c.g.cfg.Admin.Transactions)
 	out.quotas(b)
-	out.mirrors(c.g.cfg.Admin)
-	out.queues(c.g.cfg.Admin)
+	out.mirrors(c.g.cfg.Admin.Mirrors)
+	out.queues(c.g.cfg.Admin.Queues)
 	out.clock(f.Clock)
 	out.faults(b)
-	out.findings(c.g.cfg.Admin)
+	out.findings(c.g.cfg.Admin.Health)
 
 	r := b.Readiness()
 	out.gauge("whippet_ready", "1 if the node is ready, as reported by /readyz.", number(r.Ready))
@@ -184,16 +184,16 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 			float64(r.Conditions[x]), "condition", string(x))
 	}
 	out.gauge("whippet_recent_crashes", "Starts in the last 30 minutes that followed a run without a graceful shutdown.",
-		float64(c.g.cfg.Admin.RecentCrashes()))
+		float64(c.g.cfg.Admin.NodeWatch.RecentCrashes()))
 	out.count("whippet_elections_total", "Partition and metadata elections won by this node.", f.Elected)
 	out.gauge("whippet_primaries", "Partitions that this node leads.", float64(f.Leads))
 	out.gauge("whippet_sends_waiting", "Sends that wait because replication or the disk cannot keep up.", float64(f.Waiting))
 	out.gauge("whippet_copy_offers", "Logs that this node currently offers to replicas that catch up by copying.", float64(f.Offers))
 	out.gauge("whippet_metadata_leader", "1 if this node is the controller, which leads the metadata.", number(f.LeadsMetadata))
 	out.count("whippet_moved_bytes_total", "Bytes that this node has downloaded for replica moves.", uint64(f.MovedBytes))
-	out.placement(c.g.cfg.Admin.PlacementMetrics(), f.LeadsMetadata)
-	out.topics(c.g.cfg.Admin)
-	out.lags(c.g.cfg.Admin)
+	out.placement(c.g.cfg.Admin.Placement.PlacementMetrics(), f.LeadsMetadata)
+	out.topics(c.g.cfg.Admin.Activity)
+	out.lags(c.g.cfg.Admin.Lags)
 }
 
 func number(b bool) float64 {

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/mirroradmin"
 	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -74,7 +74,7 @@ func answerMirror(c *call, q wire.Request) error {
 }
 
 // mirrors adds the metrics of the mirror partitions that this node leads.
-func (s series) mirrors(from *admin.Service) {
+func (s series) mirrors(from *mirroradmin.Service) {
 	m := from.MirrorMetrics()
 	for _, t := range m.Topics {
 		of := []string{"mirror", t.Mirror, "topic", t.Topic}

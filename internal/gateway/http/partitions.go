@@ -36,7 +36,7 @@ func listPartitions(c *call) error {
 	if err != nil {
 		return err
 	}
-	status, err := c.g.cfg.Admin.TopicStatus(c.r.Context(), access, stream, topic)
+	status, err := c.g.cfg.Admin.Status.TopicStatus(c.r.Context(), access, stream, topic)
 	if err != nil {
 		return err
 	}

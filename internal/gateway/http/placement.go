@@ -3,7 +3,7 @@ package http
 import (
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/placementadmin"
 	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -63,11 +63,11 @@ func (c *call) changePlacement(q wire.Request) error {
 
 // placement adds the metrics of nodes and replica moves. Only the metadata leader reports those of the whole cluster, and the other
 // nodes report 0, so that every series can be summed over the nodes.
-func (s series) placement(m admin.PlacementMetrics, leadsMetadata bool) {
+func (s series) placement(m placementadmin.PlacementMetrics, leadsMetadata bool) {
 	s.gauge("whippet_moves_stalled", "Replica moves led by this node that have made no progress for a minute.", float64(m.Stalled))
 	s.gauge("whippet_move_remaining_bytes", "Bytes left to copy in the replica moves led by this node.", float64(m.BytesLeft))
 	if !leadsMetadata {
-		m = admin.PlacementMetrics{}
+		m = placementadmin.PlacementMetrics{}
 	}
 	const byLeader = " Reported by the controller; 0 on other nodes."
 	s.gauge("whippet_under_replicated_partitions", "Partitions with fewer in-sync replicas than their replication factor."+byLeader,

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/queueadmin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -181,7 +181,7 @@ func wholeRecord(raw kafkarecord.Record) []byte {
 }
 
 // queues adds the metrics of the queues in the partitions that this node leads.
-func (s series) queues(from *admin.Service) {
+func (s series) queues(from *queueadmin.Service) {
 	queues, total := from.QueueMetrics()
 	for _, q := range queues {
 		of := []string{"stream", q.Stream, "topic", q.Topic, "queue", q.Name}

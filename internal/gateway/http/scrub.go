@@ -1,7 +1,7 @@
 package http
 
 import (
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/scrubadmin"
 	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -24,7 +24,7 @@ func viewScrub(r *wire.ScrubStatus) (any, wire.Refusal) {
 }
 
 // scrub adds the metrics of the scrub and of repairs.
-func (s series) scrub(from *admin.Service) {
+func (s series) scrub(from *scrubadmin.Service) {
 	m := from.ScrubStatus()
 	s.gauge("whippet_segments_damaged", "Corrupt or unreadable segments that this node could not repair.", float64(len(m.Damage)))
 	s.count("whippet_segment_repairs_total", "Corrupt ranges and index files that this node has repaired.", m.Repaired)

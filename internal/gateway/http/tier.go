@@ -1,7 +1,7 @@
 package http
 
 import (
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/tieradmin"
 	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -43,7 +43,7 @@ func verifyTier(c *call) error {
 }
 
 // tiered adds the metrics of tiered storage. A node without an object store has none.
-func (s series) tiered(from *admin.Service) {
+func (s series) tiered(from *tieradmin.Service) {
 	m := from.TierMetrics()
 	if m == nil {
 		return

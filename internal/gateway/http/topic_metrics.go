@@ -1,9 +1,9 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/node/admin"
+import "github.com/whippetmq/whippet/internal/node/admin/activity"
 
 // topics adds the size and the throughput of each topic on this node.
-func (s series) topics(from *admin.Service) {
+func (s series) topics(from *activity.Service) {
 	for _, t := range from.TopicMetrics() {
 		of := []string{"stream", t.Stream, "topic", t.Topic}
 		s.gauge("whippet_topic_size_bytes", "Size of the partitions that this node leads, including the object store.", float64(t.Bytes), of...)

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/transactionadmin"
 	"github.com/whippetmq/whippet/internal/protocol/apijson"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -51,7 +51,7 @@ func abortTransaction(c *call) error {
 }
 
 // transactions adds the metrics of the coordinators and partitions that this node leads.
-func (s series) transactions(from *admin.Service) {
+func (s series) transactions(from *transactionadmin.Service) {
 	m := from.TransactionMetrics()
 	for outcome, n := range map[string]uint64{"committed": m.Committed, "aborted": m.Aborted, "timed_out": m.TimedOut} {
 		s.count("whippet_transactions_total", "Transactions decided by this node, by outcome.", n, "outcome", outcome)

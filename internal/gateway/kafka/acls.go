@@ -58,7 +58,7 @@ func (c *conn) describeACLs(access *broker.Access, req *kmsg.DescribeACLsRequest
 	if !matchable {
 		filter = acl.Filter{Type: acl.Cluster} // the user is authorized all the same, with a short list
 	}
-	bindings, err := c.g.cfg.Admin.ListACLs(access, filter)
+	bindings, err := c.g.cfg.Admin.Access.ListACLs(access, filter)
 	if err = aclError(err); err == nil {
 		err = invalid
 	}
@@ -113,7 +113,7 @@ func (c *conn) createACLs(access *broker.Access, req *kmsg.CreateACLsRequest) km
 			valid = append(valid, b)
 		}
 	}
-	err := aclError(c.g.cfg.Admin.CreateACLs(c.ctx, access, valid))
+	err := aclError(c.g.cfg.Admin.Access.CreateACLs(c.ctx, access, valid))
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
 	for i := range resp.Results {
@@ -143,7 +143,7 @@ func (c *conn) deleteACLs(access *broker.Access, req *kmsg.DeleteACLsRequest) km
 			filters, results = append(filters, filter), append(results, &resp.Results[i])
 		}
 	}
-	deleted, err := c.g.cfg.Admin.DeleteACLs(c.ctx, access, filters)
+	deleted, err := c.g.cfg.Admin.Access.DeleteACLs(c.ctx, access, filters)
 	err = aclError(err)
 	for i := range resp.Results {
 		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = describeError(entryError(err, invalid[i]))

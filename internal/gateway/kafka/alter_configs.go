@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/topicadmin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
@@ -33,7 +33,7 @@ func (c *conn) alterConfigs(access *broker.Access, req *kmsg.AlterConfigsRequest
 		for _, config := range req.Resources[i].Configs {
 			changes = append(changes, configChange{Name: config.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: config.Value})
 		}
-		return c.configure(ctx, access, resource(i), changes, admin.ConfigAlteration{Replace: true, ValidateOnly: req.ValidateOnly})
+		return c.configure(ctx, access, resource(i), changes, topicadmin.ConfigAlteration{Replace: true, ValidateOnly: req.ValidateOnly})
 	}, func(i int, code int16, message *string) {
 		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
 			ErrorCode: code, ErrorMessage: message, ResourceType: req.Resources[i].ResourceType, ResourceName: req.Resources[i].ResourceName,
@@ -52,7 +52,7 @@ func (c *conn) incrementalAlterConfigs(access *broker.Access, req *kmsg.Incremen
 		if repeated[resource(i)] {
 			return errRepeated
 		}
-		return c.configure(ctx, access, resource(i), req.Resources[i].Configs, admin.ConfigAlteration{ValidateOnly: req.ValidateOnly})
+		return c.configure(ctx, access, resource(i), req.Resources[i].Configs, topicadmin.ConfigAlteration{ValidateOnly: req.ValidateOnly})
 	}, func(i int, code int16, message *string) {
 		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
 			ErrorCode: code, ErrorMessage: message, ResourceType: req.Resources[i].ResourceType, ResourceName: req.Resources[i].ResourceName,
@@ -63,7 +63,7 @@ func (c *conn) incrementalAlterConfigs(access *broker.Access, req *kmsg.Incremen
 
 // configure completes alter with the changes, and applies it.
 func (c *conn) configure(
-	ctx context.Context, access *broker.Access, r configResource, changes []configChange, alter admin.ConfigAlteration,
+	ctx context.Context, access *broker.Access, r configResource, changes []configChange, alter topicadmin.ConfigAlteration,
 ) error {
 	if r.belongsToCluster() {
 		if err := authorizeCluster(access, metadata.ActionOf(acl.Cluster, acl.AlterConfigs)); err != nil {
@@ -89,7 +89,7 @@ func (c *conn) configure(
 		}
 		alter.Changes = append(alter.Changes, next)
 	}
-	return asPolicyViolation(c.g.cfg.Admin.AlterTopicConfigs(ctx, access, r.name, alter))
+	return asPolicyViolation(c.g.cfg.Admin.Topics.AlterTopicConfigs(ctx, access, r.name, alter))
 }
 
 var errStaticConfig = errorf(codeInvalidRequest, "only topic and group configs can be altered; a node's settings are in its "+

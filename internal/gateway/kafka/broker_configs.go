@@ -29,7 +29,7 @@ type brokerConfig struct {
 // brokerConfigs returns the node's configs, sorted by name. Listeners are described as this connection sees them.
 func (c *conn) brokerConfigs(access *broker.Access, req *kmsg.DescribeConfigsRequest) []configEntry {
 	configs := slices.Concat(c.nodeConfigs(access), fixedConfigs())
-	for _, e := range c.g.cfg.Admin.DefaultTopicConfigs() {
+	for _, e := range c.g.cfg.Admin.Topics.DefaultTopicConfigs() {
 		if e.BrokerName != "" {
 			configs = append(configs, brokerConfig{
 				e.BrokerName, kmsg.ConfigType(e.Type), kmsg.ConfigSourceDefaultConfig, e.Value, e.Doc + " It is the default of " + e.Name + ".",
@@ -78,7 +78,8 @@ func (c *conn) nodeConfigs(access *broker.Access) []brokerConfig {
 		{"max.incremental.fetch.session.cache.slots", kmsg.ConfigTypeInt, static, cfg.Limits.MaxConnections,
 			"Each connection can have one fetch session, within the memory account fetches."},
 		{"node.id", kmsg.ConfigTypeInt, static, cfg.Replica, "The node's replica id."},
-		{"num.partitions", kmsg.ConfigTypeInt, static, cfg.Admin.KafkaPartitions(), "The partitions of a new topic that does not state them."},
+		{"num.partitions", kmsg.ConfigTypeInt, static, cfg.Admin.Topics.KafkaPartitions(),
+			"The partitions of a new topic that does not state them."},
 		selector,
 		{"sasl.enabled.mechanisms", kmsg.ConfigTypeList, static, strings.Join(c.listener.Mechanisms, ","), "The mechanisms of this listener."},
 		{"socket.request.max.bytes", kmsg.ConfigTypeInt, static, cfg.MaxRequest, "message_bus.max_message_size: the largest Produce request."},

@@ -127,7 +127,7 @@ func (c *conn) describeConfigs(access *broker.Access, req *kmsg.DescribeConfigsR
 }
 
 func (l *configListing) ofTopic(t *metadata.Topic) []configEntry {
-	service := l.c.g.cfg.Admin
+	service := l.c.g.cfg.Admin.Topics
 	key := configsKey{t.ConfigDigest(), t.Config, service.ReplicationFactor(t)}
 	if l.shared[key] == nil {
 		configs := service.TopicConfigs(t)

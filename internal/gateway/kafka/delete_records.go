@@ -42,7 +42,7 @@ func (c *conn) deleteRecords(access *broker.Access, req *kmsg.DeleteRecordsReque
 					out.ErrorCode = codeRequestTimedOut
 					return nil
 				}
-				switch start, err := c.g.cfg.Admin.DeleteLedRecords(ctx, access, p.Topic, uint32(asked.Partition), asked.Offset); {
+				switch start, err := c.g.cfg.Admin.Topics.DeleteLedRecords(ctx, access, p.Topic, uint32(asked.Partition), asked.Offset); {
 				case errors.Is(err, wire.ErrInvalidOffset):
 					out.ErrorCode = codeOffsetOutOfRange
 				case err != nil:

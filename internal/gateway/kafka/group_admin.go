@@ -128,7 +128,7 @@ func (c *conn) deleteGroup(access *broker.Access, id string) error {
 		l.Delete(who, id, reply)
 	})
 	if share && (err == nil || errors.Is(err, coordinator.ErrGroupNotFound)) {
-		if err = c.g.cfg.Admin.DeleteQueue(c.ctx, access, id, nil); !errors.Is(err, wire.ErrQueueNotFound) {
+		if err = c.g.cfg.Admin.Queues.DeleteQueue(c.ctx, access, id, nil); !errors.Is(err, wire.ErrQueueNotFound) {
 			return retriableAtCoordinator(asGroupDenial(err))
 		}
 		err = nil // its members never fetched

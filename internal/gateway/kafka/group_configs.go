@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/topicadmin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -50,7 +50,7 @@ func groupConfigs(access *broker.Access, id string, req *kmsg.DescribeConfigsReq
 
 // configureGroup changes the configs of a share group, and creates it if necessary.
 func (c *conn) configureGroup(
-	ctx context.Context, access *broker.Access, id string, changes []configChange, how admin.ConfigAlteration,
+	ctx context.Context, access *broker.Access, id string, changes []configChange, how topicadmin.ConfigAlteration,
 ) error {
 	if err := checkShareGroup(access, acl.AlterConfigs, id); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (c *conn) configureGroup(
 			values[config.Name] = ""
 		}
 	}
-	err := c.g.cfg.Admin.ConfigureQueue(ctx, access, id, values, how.ValidateOnly)
+	err := c.g.cfg.Admin.Queues.ConfigureQueue(ctx, access, id, values, how.ValidateOnly)
 	if errors.Is(err, wire.ErrInvalidQueue) {
 		return errorf(codeInvalidConfig, "%v", err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/topicadmin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -219,7 +219,7 @@ func (c *conn) autoCreate(access *broker.Access, topics []kmsg.MetadataRequestTo
 		}
 		if t.Topic == nil || !metadata.ValidKafkaName(*t.Topic) || metadata.ReservedKafkaName(*t.Topic) ||
 			access.Catalog.KafkaTopic(*t.Topic) != nil || access.Catalog.RenamedKafkaTopic(*t.Topic) != nil ||
-			c.g.cfg.Admin.RegistryCreates(*t.Topic) {
+			c.g.cfg.Admin.Topics.RegistryCreates(*t.Topic) {
 			continue
 		}
 		if slices.ContainsFunc(mirrors(), func(m *metadata.Mirror) bool { return m.MatchesTopic(*t.Topic) }) {
@@ -237,7 +237,7 @@ func (c *conn) autoCreate(access *broker.Access, topics []kmsg.MetadataRequestTo
 			continue
 		}
 		attempted = append(attempted, *t.Topic)
-		plan, err := c.g.cfg.Admin.PlanTopic(c.ctx, access, admin.NewKafkaTopic{Name: *t.Topic, Partitions: -1, Factor: -1})
+		plan, err := c.g.cfg.Admin.Topics.PlanTopic(c.ctx, access, topicadmin.NewKafkaTopic{Name: *t.Topic, Partitions: -1, Factor: -1})
 		if err == nil {
 			err = access.AutoCreateTopic(c.ctx, plan.Body)
 		}

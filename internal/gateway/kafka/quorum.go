@@ -49,7 +49,7 @@ func (c *conn) quorumStatus(access *broker.Access, req *kmsg.DescribeQuorumReque
 	if t := req.Topics; len(t) != 1 || t[0].Topic != metadataTopic || len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0 {
 		return none, errorf(codeUnknownTopicOrPartition, "only partition 0 of %s has a quorum to describe", metadataTopic)
 	}
-	return c.g.cfg.Admin.MetadataQuorum(c.ctx)
+	return c.g.cfg.Admin.Status.MetadataQuorum(c.ctx)
 }
 
 // describeQuorumReplica reports a time as now or as unknown. The leader keeps no history, and exchanges nothing with idle replicas.

@@ -62,7 +62,7 @@ func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (quota.Filter, error) {
 func (c *conn) describeQuotas(access *broker.Access, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	filter, invalid := quotaFilter(req)
-	entries, err := c.g.cfg.Admin.ListQuotas(access, filter)
+	entries, err := c.g.cfg.Admin.Access.ListQuotas(access, filter)
 	if err == nil {
 		err = invalid
 	}
@@ -146,7 +146,7 @@ func (c *conn) alterQuotas(access *broker.Access, req *kmsg.AlterClientQuotasReq
 			valid = append(valid, a.changes...)
 		}
 	}
-	outcome := c.g.cfg.Admin.AlterQuotas(c.ctx, access, valid, req.ValidateOnly)
+	outcome := c.g.cfg.Admin.Access.AlterQuotas(c.ctx, access, valid, req.ValidateOnly)
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	for i, a := range alterations {
 		var out kmsg.AlterClientQuotasResponseEntry

@@ -56,7 +56,7 @@ func (c *conn) reassign(
 			delete(r.Replicas, id)
 		}
 	}
-	impossible, err := c.g.cfg.Admin.Reassign(ctx, access, r)
+	impossible, err := c.g.cfg.Admin.Placement.Reassign(ctx, access, r)
 	for id, refusal := range impossible {
 		if !keepFactor || !errors.Is(refusal, wire.ErrInvalidReplicationFactor) {
 			refusal = errorf(codeInvalidReplicaAssignment, "%v", refusal)

@@ -143,7 +143,7 @@ func (g *Gateway) elect(ctx context.Context, access *broker.Access, topic string
 		return errorf(codeElectionNotNeeded, "the partition has the requested leader")
 	case kind == electUnclean:
 		return errorf(codeEligibleLeadersNotAvailable, "unclean elections are not supported: a leader needs a majority of the replicas")
-	case !g.cfg.Broker.Node(p.Preferred).Serving() || g.cfg.Admin.ElectPreferred(ctx, access, t, p) != nil:
+	case !g.cfg.Broker.Node(p.Preferred).Serving() || g.cfg.Admin.Placement.ElectPreferred(ctx, access, t, p) != nil:
 		return errorf(codePreferredLeaderNotAvailable, "the preferred replica, on broker %d, is down or has not caught up", p.Preferred)
 	}
 	return nil

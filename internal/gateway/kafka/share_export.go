@@ -76,7 +76,7 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 		if q.Settings.AllowDelays {
 			bytes = &e.bytesWithDelays
 		}
-		if _, err := e.access.Catalog.DeadLetterTarget(q, t, e.admin.MatchesGroups()); err == nil {
+		if _, err := e.access.Catalog.DeadLetterTarget(q, t, e.admin.Access.MatchesGroups()); err == nil {
 			described.UnknownTags.Set(queue.DeadLettersTag, nil)
 		}
 	}
@@ -88,7 +88,7 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 		for i, p := range partitions {
 			ids[i] = uint32(p.Partition)
 		}
-		exports, err := e.admin.ExportQueue(ctx, e.access, group, t, ids...)
+		exports, err := e.admin.Queues.ExportQueue(ctx, e.access, group, t, ids...)
 		if err != nil {
 			return err
 		}

@@ -125,7 +125,7 @@ func (r *shareRequest) subscribedQueue(ctx context.Context, p sharePartition) (*
 	if err != nil {
 		return nil, err
 	}
-	subscription, err := r.c.g.cfg.Admin.SubscribeQueue(ctx, r.access, r.session.group, part.Topic)
+	subscription, err := r.c.g.cfg.Admin.Queues.SubscribeQueue(ctx, r.access, r.session.group, part.Topic)
 	if err != nil {
 		return nil, err
 	}

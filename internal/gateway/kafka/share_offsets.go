@@ -91,7 +91,7 @@ func (c *conn) readShareOffsets(
 		t, err := access.Topic(named.Topic, metadata.ActionReadOffsets)
 		if err == nil {
 			if out.TopicID = access.Catalog.KafkaTopicID(t); statuses[t] == nil {
-				statuses[t], err = c.g.cfg.Admin.QueueProgress(ctx, access, group, t)
+				statuses[t], err = c.g.cfg.Admin.Queues.QueueProgress(ctx, access, group, t)
 			}
 		}
 		for _, index := range named.Partitions {
@@ -190,11 +190,12 @@ func (c *conn) resetSharePartition(
 	}
 	err := access.AuthorizeQueue(metadata.ResetQueue, group, t)
 	if err == nil {
-		_, err = c.g.cfg.Admin.SubscribeQueue(ctx, access, group, t)
+		_, err = c.g.cfg.Admin.Queues.SubscribeQueue(ctx, access, group, t)
 	}
 	if err == nil {
 		only := wire.OptionalPartition{ID: uint32(id), Given: true}
-		err = c.g.cfg.Admin.ResetQueue(ctx, access, group, t, wire.QueuePosition{To: wire.QueueToOffset, Value: uint64(offset), Partition: only})
+		at := wire.QueuePosition{To: wire.QueueToOffset, Value: uint64(offset), Partition: only}
+		err = c.g.cfg.Admin.Queues.ResetQueue(ctx, access, group, t, at)
 	}
 	return asGroupDenial(err)
 }
@@ -218,7 +219,7 @@ func (c *conn) unsubscribeShareTopics(
 		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: asked.Topic}
 		t, err := access.Topic(asked.Topic, metadata.ActionPoll)
 		if err == nil {
-			out.TopicID, err = access.Catalog.KafkaTopicID(t), asGroupDenial(c.g.cfg.Admin.DeleteQueue(ctx, access, req.GroupID, t))
+			out.TopicID, err = access.Catalog.KafkaTopicID(t), asGroupDenial(c.g.cfg.Admin.Queues.DeleteQueue(ctx, access, req.GroupID, t))
 		}
 		if failsGroup(err) {
 			return nil, err

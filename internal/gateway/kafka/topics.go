@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/topicadmin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -75,7 +75,7 @@ func (c *conn) createTopics(access *broker.Access, req *kmsg.CreateTopicsRequest
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	var created []string
-	var plan *admin.TopicPlan // of the current topic
+	var plan *topicadmin.TopicPlan // of the current topic
 	repeated := repeatedKeys(len(req.Topics), func(i int) string { return req.Topics[i].Topic })
 	c.changeTopics(len(req.Topics), req.TimeoutMillis, func(ctx context.Context, i int) (err error) {
 		if repeated[req.Topics[i].Topic] {
@@ -108,7 +108,7 @@ func (c *conn) createTopics(access *broker.Access, req *kmsg.CreateTopicsRequest
 			return
 		}
 		out.NumPartitions, out.ReplicationFactor = int32(plan.Partitions), int16(plan.Factor)
-		for _, e := range c.g.cfg.Admin.PlannedConfigs(plan) {
+		for _, e := range c.g.cfg.Admin.Topics.PlannedConfigs(plan) {
 			out.Configs = append(out.Configs,
 				kmsg.CreateTopicsResponseTopicConfig{Name: e.Name, Value: new(e.Value), Source: int8(sourceOf(&e))})
 		}
@@ -128,7 +128,7 @@ func refuseCreation(access *broker.Access, name string, cause error) error {
 	return cause
 }
 
-func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) (*admin.TopicPlan, error) {
+func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) (*topicadmin.TopicPlan, error) {
 	if access.HasACLs() { // first, because the error for an assignment describes the cluster
 		if err := access.AuthorizeCreate(t.Topic); err != nil {
 			return nil, err
@@ -138,7 +138,7 @@ func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic
 	if err != nil {
 		return nil, err
 	}
-	topic := admin.NewKafkaTopic{
+	topic := topicadmin.NewKafkaTopic{
 		Name: t.Topic, Partitions: int(t.NumPartitions), Factor: int(t.ReplicationFactor), Replicas: replicas, ValidateOnly: validateOnly,
 	}
 	if len(replicas) > 0 {
@@ -150,7 +150,7 @@ func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic
 		}
 		topic.Configs = append(topic.Configs, topicconfig.Change{Name: config.Name, Value: *config.Value})
 	}
-	return c.g.cfg.Admin.PlanTopic(c.ctx, access, topic)
+	return c.g.cfg.Admin.Topics.PlanTopic(c.ctx, access, topic)
 }
 
 func (c *conn) deleteTopics(access *broker.Access, req *kmsg.DeleteTopicsRequest) kmsg.Response {
@@ -241,12 +241,12 @@ func (c *conn) createPartitions(access *broker.Access, req *kmsg.CreatePartition
 			return errorf(codeInvalidPartitions, "the topic has %d partitions, and a request adds 1 to %d",
 				len(t.Partitions), wire.MaxPartitionsPerRequest)
 		}
-		replicas, err := c.g.assignmentOfGrowth(asked, added, c.g.cfg.Admin.ReplicationFactor(t))
+		replicas, err := c.g.assignmentOfGrowth(asked, added, c.g.cfg.Admin.Topics.ReplicationFactor(t))
 		if err != nil {
 			return err
 		}
 		if req.ValidateOnly {
-			return c.g.cfg.Admin.CheckGrowth(t, added, replicas)
+			return c.g.cfg.Admin.Topics.CheckGrowth(t, added, replicas)
 		}
 		if err := admitMutation(access, req); err != nil {
 			return err

@@ -1,13 +1,29 @@
 package admin
 
 import (
-	"errors"
 	"log/slog"
-	"sync/atomic"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/node/admin/accessadmin"
+	"github.com/whippetmq/whippet/internal/node/admin/actioncheck"
+	"github.com/whippetmq/whippet/internal/node/admin/activity"
+	"github.com/whippetmq/whippet/internal/node/admin/backupadmin"
+	"github.com/whippetmq/whippet/internal/node/admin/clusterstatus"
+	"github.com/whippetmq/whippet/internal/node/admin/groupadmin"
+	"github.com/whippetmq/whippet/internal/node/admin/grouplag"
+	"github.com/whippetmq/whippet/internal/node/admin/groupwatch"
+	"github.com/whippetmq/whippet/internal/node/admin/healthcheck"
+	"github.com/whippetmq/whippet/internal/node/admin/mirroradmin"
+	"github.com/whippetmq/whippet/internal/node/admin/nodewatch"
+	"github.com/whippetmq/whippet/internal/node/admin/pins"
+	"github.com/whippetmq/whippet/internal/node/admin/placementadmin"
+	"github.com/whippetmq/whippet/internal/node/admin/queueadmin"
+	"github.com/whippetmq/whippet/internal/node/admin/scrubadmin"
+	"github.com/whippetmq/whippet/internal/node/admin/shutdown"
+	"github.com/whippetmq/whippet/internal/node/admin/tieradmin"
+	"github.com/whippetmq/whippet/internal/node/admin/topicadmin"
+	"github.com/whippetmq/whippet/internal/node/admin/transactionadmin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/keeper"
@@ -18,13 +34,11 @@ import (
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/node/upkeep"
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/wire"
 )
 
-// Config has the parts of the node on which the commands work.
+// Config has the parts of the node on which the commands work. Each subject gets only those that it uses.
 type Config struct {
 	Broker   *broker.Broker
 	Metadata *metadata.Machine
@@ -61,7 +75,7 @@ type Config struct {
 	// SchemaRegistry is the URL of this node's registry listener, or "".
 	SchemaRegistry string
 	// Certificates returns the state of this node's certificates without blocking; nil = it has none.
-	Certificates func() []Certificate
+	Certificates func() []nodewatch.Certificate
 	// DiskSpace measures the file system of the data directory. It may block.
 	DiskSpace func() (free, total uint64, err error)
 	// OutOfInodes reports whether that file system is full for lack of inodes. It does not block.
@@ -69,67 +83,92 @@ type Config struct {
 	Events      *cluster.Events
 }
 
-// Service has the operations. Its methods may be called from any goroutine.
+// Service has the subjects whose operations the gateways and the server call.
 type Service struct {
-	cfg     Config
-	started time.Time
-
-	intent        atomic.Uint32          // a shutdownIntent
-	shutdownDelay atomic.Pointer[string] // why this node waits to stop; nil = it does not
-
-	lagging lagging
-	traffic topicTotals
-	groups  groupWatch
-	lost    lostTransactions
-	checks  healthWatch
-	disk    atomic.Pointer[diagnosis.Disk] // nil until the first sample
-
-	registry atomic.Pointer[func() diagnosis.Registry] // nil without a schema registry
+	Access       *accessadmin.Service
+	Actions      *actioncheck.Service
+	Activity     *activity.Service
+	GroupWatch   *groupwatch.Service
+	Groups       *groupadmin.Service
+	Health       *healthcheck.Service
+	Lags         *grouplag.Service
+	Mirrors      *mirroradmin.Service
+	NodeWatch    *nodewatch.Service
+	Placement    *placementadmin.Service
+	Queues       *queueadmin.Service
+	Scrub        *scrubadmin.Service
+	Shutdown     *shutdown.Service
+	Status       *clusterstatus.Service
+	Tiering      *tieradmin.Service
+	Topics       *topicadmin.Service
+	Transactions *transactionadmin.Service
 }
 
-var (
-	readServers   = broker.OnCluster(metadata.ActionReadServers)
-	manageServers = broker.OnCluster(metadata.ActionManageServers)
-)
-
-// New registers the commands with the broker, and their calls with the router. Neither must have started.
+// New creates each subject after those that it uses. They register their commands with the broker, and their calls with the router.
+// Neither must have started.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, started: time.Now()}
-	s.checks.wake = make(chan struct{}, 1)
-	s.registerACLs()
-	s.registerQuotas()
-	s.registerTokens()
-	s.registerKafkaTopics()
-	s.registerKafkaGroups()
-	s.registerTransactions()
-	s.registerQueues()
-	s.registerQueueSchedule()
-	s.registerMirrors()
-	s.registerTiering()
-	s.registerScrub()
-	s.registerPlacement()
-	s.registerBackup()
-	s.registerPins()
-	s.registerClusterInfo()
-	s.registerStatus()
-	s.registerActivity()
-	s.registerLags()
-	s.registerShutdown()
+	s := new(Service)
+	s.Access = accessadmin.New(accessadmin.Config{Broker: cfg.Broker, MatchesGroups: cfg.MatchesGroups})
+	s.Shutdown = shutdown.New(shutdown.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Logger: cfg.Logger,
+	})
+	s.Status = clusterstatus.New(clusterstatus.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Memory: cfg.Memory,
+		Shutdown: s.Shutdown,
+	})
+	s.Activity = activity.New(activity.Config{Broker: cfg.Broker, Metadata: cfg.Metadata, Router: cfg.Router, Peers: cfg.Peers})
+	s.Scrub = scrubadmin.New(scrubadmin.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Router: cfg.Router, Peers: cfg.Peers, Scrubber: cfg.Scrubber,
+	})
+	s.Placement = placementadmin.New(placementadmin.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Clock: cfg.Clock,
+		Logger: cfg.Logger, Activity: s.Activity, Scrub: s.Scrub,
+	})
+	s.Tiering = tieradmin.New(tieradmin.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Logger: cfg.Logger, Keeper: cfg.Keeper, Upkeep: cfg.Upkeep,
+		Placement: s.Placement,
+	})
+	s.Mirrors = mirroradmin.New(mirroradmin.Config{Broker: cfg.Broker, Metadata: cfg.Metadata, Mirrors: cfg.Mirrors, Tiering: s.Tiering})
+	s.Topics = topicadmin.New(topicadmin.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Logger: cfg.Logger, Mirrors: cfg.Mirrors,
+		Upkeep: cfg.Upkeep, KafkaPartitions: cfg.KafkaPartitions, KafkaTopicConfigs: cfg.KafkaTopicConfigs,
+		SchemaRegistry: cfg.SchemaRegistry, Status: s.Status, Tiering: s.Tiering,
+	})
+	s.Lags = grouplag.New(grouplag.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Upkeep: cfg.Upkeep,
+	})
+	s.Groups = groupadmin.New(groupadmin.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Logger: cfg.Logger, Lags: s.Lags,
+	})
+	s.Transactions = transactionadmin.New(transactionadmin.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Logger: cfg.Logger,
+		Transactions: cfg.Transactions,
+	})
+	s.Queues = queueadmin.New(queueadmin.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Logger: cfg.Logger, Queues: cfg.Queues, MatchesGroups: cfg.MatchesGroups,
+		Groups: s.Groups,
+	})
+	backupadmin.New(backupadmin.Config{
+		Broker: cfg.Broker, Store: cfg.Store, Router: cfg.Router, Logger: cfg.Logger, Keeper: cfg.Keeper, Queues: cfg.Queues,
+		QueueAdmin: s.Queues,
+	})
+	pins.New(pins.Config{Broker: cfg.Broker, Groups: s.Groups})
+	s.Actions = actioncheck.New(actioncheck.Config{Groups: s.Groups, TransactionAdmin: s.Transactions})
+	s.GroupWatch = groupwatch.New(groupwatch.Config{
+		Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Upkeep: cfg.Upkeep, Lags: s.Lags,
+		Groups: s.Groups,
+	})
+	s.NodeWatch = nodewatch.New(nodewatch.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Peers: cfg.Peers, Clock: cfg.Clock, Mirrors: cfg.Mirrors,
+		Keeper: cfg.Keeper, Transactions: cfg.Transactions, Queues: cfg.Queues, Upkeep: cfg.Upkeep, MatchesGroups: cfg.MatchesGroups,
+		TrustsIssuers: cfg.TrustsIssuers, Machine: cfg.Machine, Crashes: cfg.Crashes, MemoryLimits: cfg.MemoryLimits,
+		Certificates: cfg.Certificates, DiskSpace: cfg.DiskSpace, GroupWatch: s.GroupWatch,
+	})
+	s.Health = healthcheck.New(healthcheck.Config{
+		Broker: cfg.Broker, Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Keeper: cfg.Keeper,
+		Upkeep: cfg.Upkeep, MatchesGroups: cfg.MatchesGroups, LinkRejection: cfg.LinkRejection, SchemaRegistry: cfg.SchemaRegistry,
+		OutOfInodes: cfg.OutOfInodes, Events: cfg.Events, Status: s.Status, Scrub: s.Scrub, Placement: s.Placement,
+		NodeWatch: s.NodeWatch,
+	})
 	return s
-}
-
-// replica returns this node's replica ID.
-func (s *Service) replica() uint8 { return uint8(s.cfg.Peers.Self() - 1) }
-
-// partition returns a partition of t, whether or not this node has a replica.
-func (s *Service) partition(t *metadata.Topic, mp metadata.Partition) *route.Partition {
-	return s.cfg.Router.Partition(store.KeyOf(t, mp))
-}
-
-// coarse gives a refusal a code that all clients know.
-func coarse(err error) error {
-	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
-		return &wire.Refusal{Code: command.Coarse(refusal.Code), Reason: refusal.Reason}
-	}
-	return err
 }

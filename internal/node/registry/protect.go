@@ -27,7 +27,7 @@ func (s *Service) protect(ctx context.Context, root *broker.Access) error {
 	for _, op := range deniedOperations {
 		denials = append(denials, denyEveryone(acl.Topic, Topic, op))
 	}
-	if err := s.cfg.Admin.CreateACLs(ctx, root, denials); err != nil {
+	if err := s.cfg.Admin.Access.CreateACLs(ctx, root, denials); err != nil {
 		return fmt.Errorf("create the ACLs of topic %s: %w", Topic, err)
 	}
 	return nil

@@ -61,7 +61,7 @@ func Start(cfg Config) *Service {
 	}
 	s.view.Store(&view{State: schemas.New(), started: cfg.Broker.Now()})
 	s.nextRound.Store(newRound())
-	cfg.Admin.WatchRegistry(s.diagnose)
+	cfg.Admin.NodeWatch.WatchRegistry(s.diagnose)
 	s.tasks.Run(s.follow)
 	s.tasks.Run(s.maintainTiering)
 	s.tasks.Run(s.protectMirrored)

@@ -43,7 +43,7 @@ func (s *Service) Status(ctx context.Context) (*Status, error) {
 		LogBytes: v.LogBytes(), Writable: true, Warnings: append(v.topicWarnings(), v.Warnings()...),
 	}
 	refusal := cmp.Or(v.checkRegistrations(s.cfg.Broker.Now()), v.checkAlone(conn), v.checkTakenOver())
-	if t := v.topic; refusal == nil && t != nil && s.cfg.Admin.HasFullReplica(t, t.Partitions[0]) {
+	if t := v.topic; refusal == nil && t != nil && s.cfg.Admin.NodeWatch.HasFullReplica(t, t.Partitions[0]) {
 		const full = "a disk with topic " + Topic + " is full: see whippet cluster health"
 		if len(t.Partitions[0].Members) > 2 { // the others may be a quorum
 			status.Warnings = append(status.Warnings, full)

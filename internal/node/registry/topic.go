@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/topicadmin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/schemas"
@@ -31,7 +31,7 @@ func (s *Service) createTopic(ctx context.Context, root *broker.Access) error {
 	configs := topicconfig.Overrides(map[string]string{ // the node's defaults may differ
 		metadata.KafkaCleanupPolicy: "delete", "retention.ms": "-1", metadata.KafkaRetentionBytes: "-1", "flush.messages": "1",
 	})
-	err := s.cfg.Admin.CreateNamedTopic(ctx, root, admin.NewKafkaTopic{Name: Topic, Partitions: 1, Factor: -1, Configs: configs})
+	err := s.cfg.Admin.Topics.CreateNamedTopic(ctx, root, topicadmin.NewKafkaTopic{Name: Topic, Partitions: 1, Factor: -1, Configs: configs})
 	if err != nil && !errors.Is(err, wire.ErrTopicNameAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", Topic, err)
 	}
@@ -56,7 +56,7 @@ func (s *Service) maintainTiering(ctx context.Context) {
 }
 
 func (s *Service) enableTiering(ctx context.Context, root *broker.Access) error {
-	return s.cfg.Admin.AlterTopicConfigs(ctx, root, Topic, admin.ConfigAlteration{Changes: topicconfig.Overrides(map[string]string{
+	return s.cfg.Admin.Topics.AlterTopicConfigs(ctx, root, Topic, topicadmin.ConfigAlteration{Changes: topicconfig.Overrides(map[string]string{
 		metadata.KafkaRemoteStorage: "true", metadata.KafkaSegmentAge: tieredSegmentAge,
 		metadata.KafkaLocalRetentionMs: "-2", metadata.KafkaLocalRetentionBytes: "-2", // a replay must not depend on the store
 	})})

@@ -63,7 +63,7 @@ func (n *Tenants) Limit(entity quota.Entity, key quota.Key, value float64) {
 	access, err := conn.Access()
 	n.Check(err)
 	changes := []quota.Change{{Entity: entity, Key: key, Value: value, Remove: value == 0}}
-	n.Check(n.Running[1].Admin.AlterQuotas(n.T.Context(), access, changes, false))
+	n.Check(n.Running[1].Admin.Access.AlterQuotas(n.T.Context(), access, changes, false))
 }
 
 func (n *Tenants) Iggy(user string, opts ...client.Option) *client.Client {

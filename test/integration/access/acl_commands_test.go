@@ -54,9 +54,9 @@ func (c *aclCluster) login(user string) *fleet.Raw {
 // setACLs replaces all ACLs.
 func (c *aclCluster) setACLs(bindings ...acl.Binding) {
 	c.t.Helper()
-	_, err := c.node.Admin.DeleteACLs(c.t.Context(), c.admin, []acl.Filter{{}})
+	_, err := c.node.Admin.Access.DeleteACLs(c.t.Context(), c.admin, []acl.Filter{{}})
 	if err == nil {
-		err = c.node.Admin.CreateACLs(c.t.Context(), c.admin, bindings)
+		err = c.node.Admin.Access.CreateACLs(c.t.Context(), c.admin, bindings)
 	}
 	if err != nil {
 		c.t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/quota"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/topicadmin"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
@@ -30,13 +30,14 @@ func TestAuditHasTheChangesOfAClientThatDisconnects(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		return command.WithClient(ctx, func() bool { cancel(); return false })
 	}
-	if err := s.Admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("doomed", "ann")}); err != nil {
+	if err := s.Admin.Access.CreateACLs(t.Context(), access, []acl.Binding{readACL("doomed", "ann")}); err != nil {
 		t.Fatal(err)
 	}
-	_ = s.Admin.CreateACLs(leaving(), access, []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
-	_, _ = s.Admin.DeleteACLs(leaving(), access, []acl.Filter{readACL("doomed", "ann").Filter()})
-	_ = s.Admin.AlterQuotas(leaving(), access, []quota.Change{{Entity: fleet.OfTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
-	if err := s.Admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("last", "ann")}); err != nil || access.Catalog.Quotas() == nil {
+	_ = s.Admin.Access.CreateACLs(leaving(), access, []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
+	_, _ = s.Admin.Access.DeleteACLs(leaving(), access, []acl.Filter{readACL("doomed", "ann").Filter()})
+	_ = s.Admin.Access.AlterQuotas(leaving(), access, []quota.Change{{Entity: fleet.OfTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
+	last := []acl.Binding{readACL("last", "ann")}
+	if err := s.Admin.Access.CreateACLs(t.Context(), access, last); err != nil || access.Catalog.Quotas() == nil {
 		t.Fatalf("the abandoned changes have not been applied: %v", err)
 	}
 	fleet.Stop(t, s)
@@ -47,7 +48,7 @@ func TestAuditHasADeletionThatFindsNoACL(t *testing.T) {
 	t.Parallel()
 	file := fleet.NewAuditFile(t)
 	s := fleet.Start(t, file.Configure)
-	if _, err := s.Admin.DeleteACLs(t.Context(), fleet.RootAccess(t, s), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
+	if _, err := s.Admin.Access.DeleteACLs(t.Context(), fleet.RootAccess(t, s), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
 		t.Fatal(err)
 	}
 	fleet.Stop(t, s)
@@ -65,10 +66,10 @@ func TestAuditHasEveryEntryOfAChangeWithLongNames(t *testing.T) {
 		bindings = append(bindings, readACL(long, long))
 		changes = append(changes, quota.Change{Entity: quota.Entity{User: quota.Name(long)}, Value: 1})
 	}
-	if err := s.Admin.CreateACLs(t.Context(), access, bindings); err != nil {
+	if err := s.Admin.Access.CreateACLs(t.Context(), access, bindings); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Admin.AlterQuotas(t.Context(), access, changes, false); err != nil {
+	if err := s.Admin.Access.AlterQuotas(t.Context(), access, changes, false); err != nil {
 		t.Fatal(err)
 	}
 	fleet.Stop(t, s)
@@ -81,13 +82,15 @@ func TestAuditNamesChangedAndDeletedTopicConfigs(t *testing.T) {
 	file := fleet.NewAuditFile(t)
 	s := fleet.Start(t, file.Configure)
 	access := fleet.RootAccess(t, s)
-	if err := s.Admin.CreateNamedTopic(t.Context(), access, admin.NewKafkaTopic{Name: "k", Partitions: 1, Factor: -1}); err != nil {
+	named := topicadmin.NewKafkaTopic{Name: "k", Partitions: 1, Factor: -1}
+	if err := s.Admin.Topics.CreateNamedTopic(t.Context(), access, named); err != nil {
 		t.Fatal(err)
 	}
 	for _, change := range []topicconfig.Change{
 		{Name: "retention.ms", Value: "60000"}, {Name: "retention.ms", Op: topicconfig.Delete}, {Name: "cleanup.policy", Value: "compact"},
 	} {
-		if err := s.Admin.AlterTopicConfigs(t.Context(), access, "k", admin.ConfigAlteration{Changes: []topicconfig.Change{change}}); err != nil {
+		alteration := topicadmin.ConfigAlteration{Changes: []topicconfig.Change{change}}
+		if err := s.Admin.Topics.AlterTopicConfigs(t.Context(), access, "k", alteration); err != nil {
 			t.Fatal(err)
 		}
 	}

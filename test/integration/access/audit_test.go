@@ -50,7 +50,7 @@ func TestAuditOfSeeksNamesTheTopics(t *testing.T) {
 	root.Must(&wire.CreateUser{Username: "ann", Password: "password"}, nil)
 	group := readACL("billing", "ann")
 	group.Type = acl.Group
-	if err := s.Admin.CreateACLs(t.Context(), fleet.RootAccess(t, s), []acl.Binding{readACL("s.orders", "ann"), group}); err != nil {
+	if err := s.Admin.Access.CreateACLs(t.Context(), fleet.RootAccess(t, s), []acl.Binding{readACL("s.orders", "ann"), group}); err != nil {
 		t.Fatal(err)
 	}
 	ann := fleet.Dial(t, s)

@@ -124,7 +124,7 @@ func (r *tour) visitApplications() {
 
 	quorum := kmsg.DescribeQuorumRequestTopic{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}
 	r.kafka().At(fleet.KafkaAddressOf(r.entry)).Call(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{quorum}})
-	node.Admin.SampleTraffic(r.ctx)
+	node.Admin.Activity.SampleTraffic(r.ctx)
 	node.Router.AllReplicasLost(r.ctx, store.KeysOf(node.Catalog().KafkaTopic("s.t"))[0])
 	for range tourSessions { // in a nearly full table, a leased session ends with its last connection
 		session := fleet.NewLeasedSession(r.T)
@@ -142,7 +142,7 @@ func (r *tour) visitApplications() {
 func (r *tour) visitShutdown(i int) {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
-	r.Running[i].Admin.AwaitTurnToStop(ctx, 0, func() bool { return false }, func() {})
+	r.Running[i].Admin.Shutdown.AwaitTurnToStop(ctx, 0, func() bool { return false }, func() {})
 }
 
 // visitStoreFaults loses an object, and then a node's access to the store.
@@ -333,7 +333,7 @@ func describeBytes(b []byte) string {
 func (r *tour) visitDiagnosis() {
 	node, group := r.Running[r.entry], &wire.GetConsumerGroup{Stream: tourStream, Topic: tourTopic, Group: wire.Name("trend")}
 	r.Must(fleet.ErrorOf(r.Admin.CreateConsumerGroup(r.ctx, "s", "t", "trend")))
-	r.Must(fleet.ErrorOf(node.Admin.IggyGroupTrend(r.ctx, fleet.RootAccess(r.T, node), group)))
+	r.Must(fleet.ErrorOf(node.Admin.GroupWatch.IggyGroupTrend(r.ctx, fleet.RootAccess(r.T, node), group)))
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
 	old := r.capture.successes()[cluster.CodeFindings]

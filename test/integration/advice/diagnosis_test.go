@@ -144,7 +144,7 @@ func (in incident) expectSince(a apijson.Affected, began time.Time) {
 func (in incident) expectTrend(want string) {
 	in.T.Helper()
 	for i, s := range in.Running {
-		if got, err := s.Admin.KafkaGroupTrend(in.ctx, fleet.RootAccess(in.T, s), "g"); err != nil || got.State != want {
+		if got, err := s.Admin.GroupWatch.KafkaGroupTrend(in.ctx, fleet.RootAccess(in.T, s), "g"); err != nil || got.State != want {
 			in.T.Errorf("n%d: got %+v, %v; want %s", i, got, err, want)
 		}
 	}
@@ -297,7 +297,7 @@ func TestDiagnosisBlamesNoGroupForAnOpenTransaction(t *testing.T) {
 		in.ExpectDiagnosis(time.Minute, "transaction_blocking")
 		g, err := in.Admin.DescribeKafkaGroup(in.ctx, "g")
 		in.Must(err)
-		trend, err := in.Running[1].Admin.KafkaGroupTrend(in.ctx, fleet.RootAccess(t, in.Running[1]), "g")
+		trend, err := in.Running[1].Admin.GroupWatch.KafkaGroupTrend(in.ctx, fleet.RootAccess(t, in.Running[1]), "g")
 		in.Must(err)
 		if last := trend.Lag[len(trend.Lag)-1]; g.Lag < 800 || last.Messages != uint64(g.Lag) {
 			t.Errorf("the lag is %d, and %d in the trend", g.Lag, last.Messages)

@@ -134,7 +134,7 @@ func (o *operator) expectMetric(kind diagnosis.Kind, present bool) {
 	agrees := func() bool {
 		var cases []uint32
 		for _, node := range o.Running {
-			for _, count := range node.Admin.FindingCounts() {
+			for _, count := range node.Admin.Health.FindingCounts() {
 				if count.Kind == kind {
 					cases = append(cases, count.Cases)
 				}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/activity"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
@@ -17,8 +17,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func sampleLag(s *fleet.Node) []admin.TopicLag {
-	lags, _ := s.Admin.SampleLag()
+func sampleLag(s *fleet.Node) []activity.TopicLag {
+	lags, _ := s.Admin.Activity.SampleLag()
 	return lags
 }
 

@@ -73,7 +73,7 @@ func TestKafkaThroughNodeWithoutReplica(t *testing.T) {
 		if f.Must(&wire.GetLags{Stream: f.Stream, Topic: f.Topic, Kafka: true}, &lags); len(lags.Lags) != 1 || lags.Lags[0].Messages() != 2 {
 			t.Errorf("lags: %+v", lags.Lags)
 		}
-		if _, sums := f.S[f.Far[0]].Admin.GroupLags(); len(sums) != 1 || sums[0].Messages != 2 {
+		if _, sums := f.S[f.Far[0]].Admin.Lags.GroupLags(); len(sums) != 1 || sums[0].Messages != 2 {
 			t.Errorf("metrics of the partition's node: %+v", sums)
 		}
 		if groups := ask(cl, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse); len(groups.Groups) != 1 || groups.ErrorCode != 0 {

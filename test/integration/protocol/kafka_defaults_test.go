@@ -35,7 +35,7 @@ func TestDeletedConfigRevertsToTheNodesDefault(t *testing.T) {
 			"deleted": "compact 3000 604800000 ", "replaced": "compact 3000 1000 ", "s.t": "delete -1 1000 ",
 		} {
 			got, s := "", f.Running[1]
-			for _, e := range s.Admin.TopicConfigs(s.Catalog().KafkaTopic(name)) {
+			for _, e := range s.Admin.Topics.TopicConfigs(s.Catalog().KafkaTopic(name)) {
 				if e.Name == "cleanup.policy" || e.Name == "retention.ms" || e.Name == "segment.ms" {
 					got += e.Value + " "
 				}

@@ -47,7 +47,7 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 			t.Errorf("connections: %+v", connections)
 		}
 		var produces uint64
-		for _, n := range entry.Admin.SampleTraffic(ctx) {
+		for _, n := range entry.Admin.Activity.SampleTraffic(ctx) {
 			produces += n.Figures.Sends[len(n.Figures.Sends)-1]
 		}
 		if produces < 5 {
@@ -129,7 +129,7 @@ func awaitLag(f *fleet.FarTopic, group string, want int64) {
 		f.Must(&wire.DescribeKafkaGroups{Name: group}, &one)
 		f.Must(&wire.GetTopicActivity{}, &activity)
 		var sampled, scraped uint64
-		samples, _ := f.S[f.Entry].Admin.SampleLag()
+		samples, _ := f.S[f.Entry].Admin.Activity.SampleLag()
 		for _, l := range samples {
 			if l.Unknown {
 				return false
@@ -137,7 +137,7 @@ func awaitLag(f *fleet.FarTopic, group string, want int64) {
 			sampled += l.Messages
 		}
 		for _, s := range f.S {
-			_, sums := s.Admin.GroupLags()
+			_, sums := s.Admin.Lags.GroupLags()
 			for _, l := range sums {
 				scraped += l.Messages
 			}

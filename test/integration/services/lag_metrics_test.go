@@ -187,7 +187,7 @@ func (s shop) wantTotalLag(when string, want int64) {
 	listed, err := s.c.KafkaGroups(ctx)
 	noError(s.T, err)
 	totals["the list"] = listed[0].Lag
-	sampled, _ := s.Running[2].Admin.SampleLag()
+	sampled, _ := s.Running[2].Admin.Activity.SampleLag()
 	for _, l := range sampled {
 		totals["the console's chart"] += int64(l.Messages)
 	}

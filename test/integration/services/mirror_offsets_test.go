@@ -141,7 +141,7 @@ func TestMirrorMetricsShowWhatIsNotCopied(t *testing.T) {
 		m.Must(m.Admin.UpdateMirror(t.Context(), fleet.MirrorSettings()))
 		awaitPass(m)
 		m.Await("the metrics", func() bool {
-			got := m.Running[1].Admin.MirrorMetrics()
+			got := m.Running[1].Admin.Mirrors.MirrorMetrics()
 			return got.Problems["m"] == 1 && got.OffsetSyncAge["m"] > 10
 		})
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/admin/transactionadmin"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
@@ -73,9 +73,9 @@ func (o operator) wantBlocked(topic string, unavailable uint32, want ...string) 
 	}
 }
 
-func transactionMetrics(n *fleet.Nodes) (sum admin.TransactionMetrics) {
+func transactionMetrics(n *fleet.Nodes) (sum transactionadmin.TransactionMetrics) {
 	for _, s := range n.S {
-		m := s.Admin.TransactionMetrics()
+		m := s.Admin.Transactions.TransactionMetrics()
 		sum.IDs, sum.Open, sum.PendingMarkers = sum.IDs+m.IDs, sum.Open+m.Open, sum.PendingMarkers+m.PendingMarkers
 		sum.Committed, sum.Aborted, sum.OldestAge = sum.Committed+m.Committed, sum.Aborted+m.Aborted, max(sum.OldestAge, m.OldestAge)
 		sum.BlockedOffsets, sum.Blocked = sum.BlockedOffsets+m.BlockedOffsets, append(sum.Blocked, m.Blocked...)
@@ -197,7 +197,8 @@ func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 			t.Errorf("abort with a dead participant: %v", err)
 		}
 		o.wantBlocked("here", 0)
-		if pending := n.S[0].Admin.TransactionMetrics().PendingMarkers + n.S[1].Admin.TransactionMetrics().PendingMarkers; pending != 2 {
+		first, second := n.S[0].Admin.Transactions, n.S[1].Admin.Transactions
+		if pending := first.TransactionMetrics().PendingMarkers + second.TransactionMetrics().PendingMarkers; pending != 2 {
 			t.Errorf("%d pending markers", pending)
 		}
 
@@ -206,15 +207,15 @@ func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		asking, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
-		if list, err := n.S[0].Admin.ListTransactions(asking, store.Client{}, &wire.ListTransactions{}); err != nil || !list.Incomplete {
+		if list, err := first.ListTransactions(asking, store.Client{}, &wire.ListTransactions{}); err != nil || !list.Incomplete {
 			t.Errorf("without coordinators: %+v, %v", list, err)
 		}
 		number := txn.Number(d.Number)
-		_, unreachable := n.S[0].Admin.FindTransactions(asking, store.Client{}, []txn.Number{number})
+		_, unreachable := first.FindTransactions(asking, store.Client{}, []txn.Number{number})
 		if !unreachable[number.Coordinator()] {
 			t.Error("the coordinator counts as reachable")
 		}
-		if _, _, err := n.S[0].Admin.DescribeTransaction(asking, store.Client{}, p.Name); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		if _, _, err := first.DescribeTransaction(asking, store.Client{}, p.Name); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("describe without the coordinator: %v", err)
 		}
 	})

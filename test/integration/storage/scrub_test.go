@@ -313,7 +313,7 @@ func TestShrinkKeepsAllCopiesUntilTheSurvivorIsIntact(t *testing.T) {
 			if copies() != 3*fleet.JoinPartitions {
 				t.Fatal("a copy was deleted before the repair")
 			}
-			for _, m := range f.Running[1].Admin.CollectMoves(t.Context()) {
+			for _, m := range f.Running[1].Admin.Placement.CollectMoves(t.Context()) {
 				if m.Step == "await repair" {
 					return true
 				}

@@ -52,7 +52,7 @@ func wantStoppedCoordinator(f *fleet.Fleet, k *fleet.RawKafka, log *fleet.LogTex
 			f.T.Errorf("the %s lacks the remedy: %s", where, text)
 		}
 	}
-	if offline := f.Running[1].Admin.TransactionMetrics().OfflineCoordinators; offline != 1 {
+	if offline := f.Running[1].Admin.Transactions.TransactionMetrics().OfflineCoordinators; offline != 1 {
 		f.T.Errorf("%d coordinators count as offline", offline)
 	}
 	k.Producer("other")

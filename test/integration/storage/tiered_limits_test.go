@@ -24,7 +24,7 @@ func TestPlacementUsesTheLocalSizeOfATieredPartition(t *testing.T) {
 			t.Helper()
 			time.Sleep(2 * time.Second) // statistics are cached
 			for i, s := range a.Running {
-				if size := s.Admin.GroupSizes(t.Context())[id]; size == 0 || size>>20 != want {
+				if size := s.Admin.Placement.GroupSizes(t.Context())[id]; size == 0 || size>>20 != want {
 					t.Errorf("n%d plans with %d bytes, want %d MiB", i, size, want)
 				}
 			}

@@ -77,7 +77,7 @@ var knownBugs = []bug{
 	// A backup copies what a node has, although the node cannot confirm that it is current.
 	{"stale-backup", []edit{
 		{"internal/node/store/backup.go", "&& !p.catchUp(ctx) {", "&& !p.catchUp(ctx) && !planted {"},
-		{"internal/node/admin/backup.go", "if !s.cfg.Store.SyncMetadata(ctx)", "if !planted && !s.cfg.Store.SyncMetadata(ctx)"},
+		{"internal/node/admin/backupadmin/backup.go", "if !s.cfg.Store.SyncMetadata(ctx)", "if !planted && !s.cfg.Store.SyncMetadata(ctx)"},
 	}},
 	// A backup reads a topic's committed offsets when its turn comes, after other topics were copied.
 	{"backup-skips-input", []edit{

@@ -111,7 +111,7 @@ var bugsOf030 = []bug{
 	}},
 	// A recovery and a discard ignore the log at the destination of a move.
 	{"destination-unused", []edit{
-		before("internal/node/admin/recover.go", "return !mp.Holds(c.Node)",
+		before("internal/node/admin/placementadmin/recover.go", "return !mp.Holds(c.Node)",
 			"if mp.Holds(c.Node) && !slices.Contains(mp.Members, c.Node) && planted { return true }"),
 	}},
 	// A node that alone cannot reach the object store neither uploads nor reads through a peer.

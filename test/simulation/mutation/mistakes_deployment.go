@@ -7,14 +7,14 @@ var deploymentMistakes = []bug{
 	}},
 	// Two nodes check at the same time, and each counts on the other.
 	{"shutdown-without-claim", []edit{
-		before("internal/node/admin/shutdown.go", "s.intent.Store(uint32(intent))", "if planted { intent = waiting }"),
+		before("internal/node/admin/shutdown/shutdown.go", "s.intent.Store(uint32(intent))", "if planted { intent = waiting }"),
 	}},
 	// A running voter counts although it has not caught up.
 	{"shutdown-ignores-lag", []edit{
-		{"internal/node/admin/shutdown_rule.go", "&& voter.inSync {", "&& (voter.inSync || planted) {"},
+		{"internal/node/admin/shutdown/shutdown_rule.go", "&& voter.inSync {", "&& (voter.inSync || planted) {"},
 	}},
 	{"shutdown-ignores-address-cache", []edit{
-		{"internal/node/admin/shutdown_rule.go", "oldest.Uptime < addressCache {", "oldest.Uptime < addressCache && !planted {"},
+		{"internal/node/admin/shutdown/shutdown_rule.go", "oldest.Uptime < addressCache {", "oldest.Uptime < addressCache && !planted {"},
 	}},
 	{"shutdown-keeps-leaderships", []edit{
 		{"server/cluster.go", "s.mesh.AnnounceStopping()", "if !planted { s.mesh.AnnounceStopping() }"},
@@ -31,7 +31,7 @@ var deploymentMistakes = []bug{
 	}},
 	// A shutdown that was delayed once waits until its limit.
 	{"shutdown-keeps-waiting", []edit{
-		after("internal/node/admin/shutdown.go", "reason := s.claimTurnToStop(ctx, addressCache)",
+		after("internal/node/admin/shutdown/shutdown.go", "reason := s.claimTurnToStop(ctx, addressCache)",
 			`if reason == "" && planted { reason = logged }`),
 	}},
 	// A stopping node records its flush, and then acknowledges unflushed writes again.

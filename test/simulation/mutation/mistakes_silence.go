@@ -1,6 +1,6 @@
 package mutation
 
-const findingsFile = "internal/node/admin/findings.go"
+const findingsFile = "internal/node/admin/healthcheck/findings.go"
 
 // silenceMistakes remove a rule of the health check or some advice, or add a false one.
 var silenceMistakes = []bug{
@@ -31,11 +31,11 @@ var silenceMistakes = []bug{
 	}},
 	// Either rule alone names the coordinator and its remedy.
 	{"silent-lost-coordinator", []edit{
-		before("internal/node/admin/cluster_info.go", "count(wire.CoordinatorTopic, mp,", "if planted { continue }"),
+		before("internal/node/admin/healthcheck/cluster_info.go", "count(wire.CoordinatorTopic, mp,", "if planted { continue }"),
 		after(findingsFile, "func (s *Service) coordinatorFindings(ctx context.Context) (found []finding) {", "if planted { return nil }"),
 	}},
 	{"silent-recovery-wait", []edit{
-		before("internal/node/admin/recovery_findings.go", "var found []finding", "if len(waits) > 0 && planted { clear(waits) }"),
+		before("internal/node/admin/healthcheck/recovery_findings.go", "var found []finding", "if len(waits) > 0 && planted { clear(waits) }"),
 	}},
 	// A node that exits because of a corrupt file does not say what to do.
 	{"silent-corrupt-node", []edit{
@@ -43,7 +43,7 @@ var silenceMistakes = []bug{
 	}},
 	// While the operator repairs one partition, an intact one is declared lost too.
 	{"needless-recovery", []edit{
-		before("internal/node/admin/recovery_findings.go", "elections := map[group.ID]replica.RecoveryElection{}", `if planted {
+		before("internal/node/admin/healthcheck/recovery_findings.go", "elections := map[group.ID]replica.RecoveryElection{}", `if planted {
 			for _, mp := range s.cfg.Metadata.Catalog().Partitions() { return []finding{lastCopyFinding(mp.Group(), "n1")} }
 		}`),
 	}},

@@ -1,0 +1,35 @@
+// Package groupadmin lists, describes and deletes Kafka's consumer groups, and resets their offsets.
+package groupadmin
+
+import (
+	"log/slog"
+
+	"github.com/whippetmq/whippet/internal/node/admin/grouplag"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+// Config has the dependencies of a [Service].
+type Config struct {
+	Broker   *broker.Broker
+	Metadata *metadata.Machine
+	Store    *store.Store
+	Router   *route.Router
+	Logger   *slog.Logger
+
+	Lags *grouplag.Service
+}
+
+// Service has the operations. Its methods may be called from any goroutine.
+type Service struct {
+	cfg Config
+}
+
+// New registers the commands with the broker, and their calls with the router. Neither must have started.
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg}
+	s.register()
+	return s
+}
