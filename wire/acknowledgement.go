@@ -126,14 +126,9 @@ func (a *Acknowledgement) problem() string {
 	return ""
 }
 
-func appendAcknowledgement(dst []byte, a Acknowledgement) []byte {
-	dst = le.AppendUint64(le.AppendUint64(le.AppendUint32(dst, a.Receipt.Partition), a.Receipt.Incarnation), a.Receipt.Token)
-	dst = append(le.AppendUint32(le.AppendUint64(dst, a.Receipt.Offset), a.Count), byte(a.Kind))
-	return appendStr32(le.AppendUint32(dst, a.DelayMillis), a.Reason)
-}
-
-func (r *reader) acknowledgements() []Acknowledgement {
-	return readEach(r, "acknowledgements", 41, func() Acknowledgement {
-		return Acknowledgement{Receipt{r.u32(), r.u64(), r.u64(), r.u64()}, r.u32(), AckKind(r.u8()), r.u32(), r.str32("reason")}
+func (c *coder) acknowledgements(acks *[]Acknowledgement) *coder {
+	return c.list(acks, "acknowledgements", 41, func(a *Acknowledgement) {
+		c.u32(&a.Receipt.Partition).u64(&a.Receipt.Incarnation, &a.Receipt.Token, &a.Receipt.Offset)
+		c.u32(&a.Count).u8(&a.Kind).u32(&a.DelayMillis).str32(&a.Reason, "reason")
 	})
 }

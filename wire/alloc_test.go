@@ -22,7 +22,7 @@ func sizedBatch(t testing.TB, count, size int) Batch {
 	return b
 }
 
-// TestNoAllocations pins the paths of sends and polls.
+// TestNoAllocations pins the paths of sends and polls, and the overhead of a layout.
 func TestNoAllocations(t *testing.T) {
 	b := sizedBatch(t, 100, 100)
 	send := (&SendMessages{Name("stream"), Name("topic"), PartitionID(1), b}).Append(nil)
@@ -34,6 +34,10 @@ func TestNoAllocations(t *testing.T) {
 	frame := AppendRequest(nil, RequestHeader{Client: U128{Lo: 1}, Request: 1, Session: 1, Operation: OpSendMessages}, send)
 	message := Message{ID: U128{Lo: 1}, OriginTimestamp: 5, Payload: make([]byte, 100), Headers: headersThree()}
 	message.Headers.Sort()
+
+	var activity NodeFigures
+	figures := activity.Append(nil)
+	placement := Placement{Moves: []Move{{From: []string{"a"}}}}
 
 	var (
 		h      RequestHeader
@@ -83,6 +87,7 @@ func TestNoAllocations(t *testing.T) {
 			}
 		}},
 		{"confirmation", func() { must(sc.Decode(confirmation)); dst = sc.Append(dst[:0]) }},
+		{"layout", func() { must(activity.Decode(figures)); dst = placement.Append(dst[:0]) }}, // the coder stays on the stack
 		{"parse", func() { b, _, err := ParseBatch(b); must(err); must(b.CheckFrames()) }},
 		{"verify", func() { must(b.Verify()) }},
 		{"stamp", func() { stored.Stamp(1, 2, 3) }},

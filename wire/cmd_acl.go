@@ -24,22 +24,17 @@ type ACL struct {
 const minACLSize = 28
 
 // Append encodes the ACL.
-func (a ACL) Append(dst []byte) []byte {
-	return appendTexts(dst, a.ResourceType, a.PatternType, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
+func (a ACL) Append(dst []byte) []byte { return a.layout(encoder(dst)).out }
+
+func (a *ACL) layout(c *coder) *coder {
+	c.str32(&a.ResourceType, "resource type").str32(&a.PatternType, "pattern type").str32(&a.Name, "resource name")
+	c.str32(&a.Principal, "principal").str32(&a.Host, "host")
+	return c.str32(&a.Operation, "operation").str32(&a.Permission, "permission")
 }
 
-func appendACLs(dst []byte, list []ACL) []byte {
-	return appendEach(dst, list, func(dst []byte, a ACL) []byte { return a.Append(dst) })
+func (c *coder) acls(list *[]ACL) *coder {
+	return c.list(list, "ACLs", minACLSize, func(a *ACL) { a.layout(c) })
 }
-
-func (r *reader) acl() ACL {
-	return ACL{
-		r.str32("resource type"), r.str32("pattern type"), r.str32("resource name"), r.str32("principal"), r.str32("host"),
-		r.str32("operation"), r.str32("permission"),
-	}
-}
-
-func (r *reader) acls() []ACL { return readEach(r, "ACLs", minACLSize, r.acl) }
 
 // AccessPage selects a page of ACLs or quotas.
 //
@@ -50,12 +45,8 @@ type AccessPage struct {
 	After  string // Next of the previous page
 }
 
-func (p *AccessPage) append(dst []byte) []byte {
-	return appendTexts(le.AppendUint32(dst, p.Limit), p.Search, p.After)
-}
-
-func (r *reader) accessPage() AccessPage {
-	return AccessPage{r.u32(), r.str32("search text"), r.str32("cursor")}
+func (c *coder) accessPage(p *AccessPage) *coder {
+	return c.u32(&p.Limit).str32(&p.Search, "search text").str32(&p.After, "cursor")
 }
 
 // ListACLs requests a page of the ACLs that a filter selects, sorted by resource and principal (9060). Reply: ACLs.
@@ -70,14 +61,12 @@ type ListACLs struct {
 func (*ListACLs) Code() Code { return CodeListACLs }
 
 // Append encodes the body.
-func (l *ListACLs) Append(dst []byte) []byte { return l.Page.append(l.Filter.Append(dst)) }
+func (l *ListACLs) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (l *ListACLs) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = ListACLs{r.acl(), r.accessPage()}
-	return r.err()
-}
+func (l *ListACLs) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *ListACLs) layout(c *coder) *coder { return l.Filter.layout(c).accessPage(&l.Page) }
 
 // ACLs is the reply to ListACLs.
 //
@@ -90,15 +79,13 @@ type ACLs struct {
 }
 
 // Append encodes the payload.
-func (l *ACLs) Append(dst []byte) []byte {
-	return appendACLs(appendStr32(le.AppendUint32(l.Refusal.append(dst), l.Total), l.Next), l.ACLs)
-}
+func (l *ACLs) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (l *ACLs) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = ACLs{r.refusal(), r.u32(), r.str32("cursor"), r.acls()}
-	return r.err()
+func (l *ACLs) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *ACLs) layout(c *coder) *coder {
+	return c.refusal(&l.Refusal).u32(&l.Total).str32(&l.Next, "cursor").acls(&l.ACLs)
 }
 
 // CreateACLs adds all of its ACLs or none, and skips those that exist (9061). Reply: AccessChange.
@@ -119,18 +106,13 @@ type CreateACLs struct {
 func (*CreateACLs) Code() Code { return CodeCreateACLs }
 
 // Append encodes the body.
-func (c *CreateACLs) Append(dst []byte) []byte {
-	if dst = appendACLs(appendBool(appendBool(dst, c.DryRun), c.Lenient), c.ACLs); c.SkipPromotionDenies {
-		dst = appendBool(dst, true)
-	}
-	return dst
-}
+func (q *CreateACLs) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *CreateACLs) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CreateACLs{r.bool(), r.bool(), r.acls(), r.left() > 0 && r.bool()}
-	return r.err()
+func (q *CreateACLs) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CreateACLs) layout(c *coder) *coder {
+	return c.bool(&q.DryRun, &q.Lenient).acls(&q.ACLs).trailingBool(&q.SkipPromotionDenies)
 }
 
 // DeleteACLs deletes the ACLs that any of its filters selects (9062). Reply: AccessChange.
@@ -142,14 +124,12 @@ type DeleteACLs struct{ Filters []ACL }
 func (*DeleteACLs) Code() Code { return CodeDeleteACLs }
 
 // Append encodes the body.
-func (d *DeleteACLs) Append(dst []byte) []byte { return appendACLs(dst, d.Filters) }
+func (d *DeleteACLs) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (d *DeleteACLs) Decode(src []byte) error {
-	r := reader{b: src}
-	d.Filters = r.acls()
-	return r.err()
-}
+func (d *DeleteACLs) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *DeleteACLs) layout(c *coder) *coder { return c.acls(&d.Filters) }
 
 // AccessChange is the reply to CreateACLs, DeleteACLs, AlterQuotas and DeleteUserTokens.
 //
@@ -163,23 +143,20 @@ type AccessChange struct {
 }
 
 // Append encodes the payload.
-func (c *AccessChange) Append(dst []byte) []byte {
-	if dst = le.AppendUint32(c.Refusal.append(dst), c.Count); c.Skipped > 0 {
-		dst = appendStr32(le.AppendUint32(dst, c.Skipped), c.Note)
-	}
-	return dst
-}
+func (p *AccessChange) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *AccessChange) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = AccessChange{Refusal: r.refusal(), Count: r.u32()}
-	if r.left() > 0 {
-		if c.Skipped = r.u32(); c.Skipped > 0 {
-			c.Note = r.str32("note")
-		}
+func (p *AccessChange) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *AccessChange) layout(c *coder) *coder {
+	c.refusal(&p.Refusal).u32(&p.Count)
+	if c.optional(p.Skipped > 0) {
+		c.u32(&p.Skipped)
 	}
-	return r.err()
+	if p.Skipped > 0 {
+		c.str32(&p.Note, "note")
+	}
+	return c
 }
 
 // CheckAccess asks whether a user may perform an operation on a resource, which need not exist (9063). Reply: AccessDecision.
@@ -198,22 +175,18 @@ type CheckAccess struct {
 func (*CheckAccess) Code() Code { return CodeCheckAccess }
 
 // Append encodes the body.
-func (c *CheckAccess) Append(dst []byte) []byte {
-	dst = appendTexts(dst, c.User, c.Host, c.Operation, c.ResourceType, c.Name)
-	if c.Groups != "" {
-		dst = appendStr32(dst, c.Groups)
-	}
-	return dst
-}
+func (q *CheckAccess) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *CheckAccess) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CheckAccess{r.str32("user name"), r.str32("host"), r.str32("operation"), r.str32("resource type"), r.str32("resource name"), ""}
-	if r.left() > 0 {
-		c.Groups = r.str32("groups")
+func (q *CheckAccess) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CheckAccess) layout(c *coder) *coder {
+	c.str32(&q.User, "user name").str32(&q.Host, "host").str32(&q.Operation, "operation")
+	c.str32(&q.ResourceType, "resource type").str32(&q.Name, "resource name")
+	if c.optional(q.Groups != "") {
+		c.str32(&q.Groups, "groups")
 	}
-	return r.err()
+	return c
 }
 
 // AccessDecision is the reply to CheckAccess.
@@ -228,20 +201,15 @@ type AccessDecision struct {
 }
 
 // Append encodes the payload.
-func (d *AccessDecision) Append(dst []byte) []byte {
-	dst = appendEach(appendStr32(appendBool(d.Refusal.append(dst), d.Allowed), d.Reason), d.Notes, appendStr32)
-	if dst = appendBool(dst, d.ACL != nil); d.ACL != nil {
-		dst = d.ACL.Append(dst)
-	}
-	return dst
-}
+func (d *AccessDecision) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (d *AccessDecision) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = AccessDecision{Refusal: r.refusal(), Allowed: r.bool(), Reason: r.str32("reason"), Notes: r.texts("notes")}
-	if r.bool() {
-		d.ACL = new(r.acl())
+func (d *AccessDecision) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *AccessDecision) layout(c *coder) *coder {
+	c.refusal(&d.Refusal).bool(&d.Allowed).str32(&d.Reason, "reason").texts(&d.Notes, "notes")
+	if c.flagged(&d.ACL) {
+		d.ACL.layout(c)
 	}
-	return r.err()
+	return c
 }

@@ -35,38 +35,14 @@ type NodeFigures struct {
 func SendBound(i int) uint64 { return 32 << i }
 
 // Append encodes the metrics.
-func (f *NodeFigures) Append(dst []byte) []byte {
-	for _, v := range [...]uint64{
-		f.ReceivedMessages, f.ReceivedBytes, f.DeliveredMessages, f.DeliveredBytes, f.CPU, f.Memory, f.DiskFree, f.Disk,
-	} {
-		dst = le.AppendUint64(dst, v)
-	}
-	dst = appendBool(le.AppendUint32(le.AppendUint32(dst, f.Primaries), f.Sessions), f.DiskFull)
-	dst = le.AppendUint32(dst, uint32(len(f.Sends)))
-	for _, n := range f.Sends {
-		dst = le.AppendUint64(dst, n)
-	}
-	return dst
-}
+func (f *NodeFigures) Append(dst []byte) []byte { return f.layout(encoder(dst)).out }
 
 // Decode reads the metrics.
-func (f *NodeFigures) Decode(src []byte) error {
-	r := reader{b: src}
-	f.read(&r)
-	return r.err()
-}
+func (f *NodeFigures) Decode(src []byte) error { return f.layout(decoder(f, src)).err() }
 
-func (f *NodeFigures) read(r *reader) {
-	*f = NodeFigures{
-		ReceivedMessages: r.u64(), ReceivedBytes: r.u64(), DeliveredMessages: r.u64(), DeliveredBytes: r.u64(), CPU: r.u64(), Memory: r.u64(),
-		DiskFree: r.u64(), Disk: r.u64(), Primaries: r.u32(), Sessions: r.u32(), DiskFull: r.bool(),
-	}
-	if n := r.count("sends", 8); n > 0 {
-		f.Sends = make([]uint64, n)
-		for i := range f.Sends {
-			f.Sends[i] = r.u64()
-		}
-	}
+func (f *NodeFigures) layout(c *coder) *coder {
+	c.u64(&f.ReceivedMessages, &f.ReceivedBytes, &f.DeliveredMessages, &f.DeliveredBytes, &f.CPU, &f.Memory, &f.DiskFree, &f.Disk)
+	return c.u32(&f.Primaries, &f.Sessions).bool(&f.DiskFull).u64s(&f.Sends, "sends")
 }
 
 // NodeActivity is a node with its metrics.
@@ -85,36 +61,23 @@ type NodeActivities struct {
 }
 
 // Append encodes the payload.
-func (a *NodeActivities) Append(dst []byte) []byte {
-	dst = le.AppendUint32(le.AppendUint32(dst, a.Answering), uint32(len(a.Nodes)))
-	for i := range a.Nodes {
-		n := &a.Nodes[i]
-		dst = le.AppendUint64(appendBool(append(appendStr32(dst, n.Name), byte(n.Role)), n.Reachable), n.StartCounter)
-		if dst = appendBool(dst, n.Figures != nil); n.Figures != nil {
-			dst = appendSized(dst, n.Figures.Append)
-		}
-	}
-	return dst
-}
+func (a *NodeActivities) Append(dst []byte) []byte { return a.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (a *NodeActivities) Decode(src []byte) error {
-	r := reader{b: src}
-	*a = NodeActivities{Answering: r.u32()}
-	if n := r.count("nodes", 15); n > 0 {
-		a.Nodes = make([]NodeActivity, n)
-		for i := range a.Nodes {
-			n := &a.Nodes[i]
-			n.NodeState = NodeState{Name: r.str32("node name"), Role: NodeRole(r.u8()), Reachable: r.bool(), StartCounter: r.u64()}
-			if r.bool() {
-				n.Figures = new(NodeFigures)
-				if err := n.Figures.Decode(r.bytes32("figures")); err != nil && r.err() == nil {
-					return err
-				}
-			}
+func (a *NodeActivities) Decode(src []byte) error { return a.layout(decoder(a, src)).err() }
+
+func (a *NodeActivities) layout(c *coder) *coder {
+	return c.u32(&a.Answering).list(&a.Nodes, "nodes", 15, func(n *NodeActivity) {
+		c.nodeState(&n.NodeState)
+		if !c.flagged(&n.Figures) {
+			return
 		}
-	}
-	return r.err()
+		if c.decoding { // the offsets in errors count from the start of the figures
+			c.in.setErr(n.Figures.Decode(c.in.bytes32("figures")))
+		} else {
+			c.out = appendSized(c.out, n.Figures.Append)
+		}
+	})
 }
 
 // GetTopicActivity requests the metrics of the topics on which the user has any permission (9014). Reply: TopicActivities.
@@ -170,73 +133,28 @@ type GroupActivity struct {
 }
 
 // Append encodes the payload.
-func (a *TopicActivities) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(a.Streams)))
-	lagUnknown := false
-	for i := range a.Streams {
-		s := &a.Streams[i]
-		dst = le.AppendUint32(appendStr32(le.AppendUint32(dst, s.ID), s.Name), uint32(len(s.Topics)))
-		for k := range s.Topics {
-			dst, lagUnknown = s.Topics[k].append(dst), lagUnknown || s.Topics[k].LagUnknown
-		}
-	}
-	return appendBool(dst, lagUnknown)
-}
-
-func (t *TopicActivity) append(dst []byte) []byte {
-	dst = le.AppendUint32(appendStr32(le.AppendUint32(dst, t.ID), t.Name), uint32(len(t.Primaries)))
-	for _, node := range t.Primaries {
-		dst = le.AppendUint32(dst, node)
-	}
-	dst = appendBool(dst, t.Readable)
-	dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, t.Messages), t.Bytes), t.Appended)
-	dst = le.AppendUint32(dst, uint32(len(t.Groups)))
-	for _, g := range t.Groups {
-		dst = le.AppendUint64(appendStr32(dst, g.Name), g.Behind)
-	}
-	return dst
-}
+func (a *TopicActivities) Append(dst []byte) []byte { return a.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (a *TopicActivities) Decode(src []byte) error {
-	r := reader{b: src}
-	*a = TopicActivities{}
-	if n := r.count("streams", 12); n > 0 {
-		a.Streams = make([]StreamActivity, n)
-		for i := range a.Streams {
-			s := &a.Streams[i]
-			s.ID, s.Name = r.u32(), r.str32("stream name")
-			if n := r.count("topics", 41); n > 0 {
-				s.Topics = make([]TopicActivity, n)
-				for k := range s.Topics {
-					s.Topics[k].read(&r)
-				}
-			}
-		}
-	}
-	if r.left() > 0 && r.bool() {
-		for _, s := range a.Streams {
-			for k := range s.Topics {
-				s.Topics[k].LagUnknown = true
-			}
-		}
-	}
-	return r.err()
-}
+func (a *TopicActivities) Decode(src []byte) error { return a.layout(decoder(a, src)).err() }
 
-func (t *TopicActivity) read(r *reader) {
-	t.ID, t.Name = r.u32(), r.str32("topic name")
-	if n := r.count("primaries", 4); n > 0 {
-		t.Primaries = make([]uint32, n)
-		for i := range t.Primaries {
-			t.Primaries[i] = r.u32()
+func (a *TopicActivities) layout(c *coder) *coder {
+	lagUnknown := false
+	c.list(&a.Streams, "streams", 12, func(s *StreamActivity) {
+		c.u32(&s.ID).str32(&s.Name, "stream name").list(&s.Topics, "topics", 41, func(t *TopicActivity) {
+			c.u32(&t.ID).str32(&t.Name, "topic name").u32s(&t.Primaries, "primaries")
+			c.bool(&t.Readable).u64(&t.Messages, &t.Bytes, &t.Appended)
+			c.list(&t.Groups, "groups", 12, func(g *GroupActivity) { c.str32(&g.Name, "group name").u64(&g.Behind) })
+			lagUnknown = lagUnknown || t.LagUnknown
+		})
+	})
+	if c.optional(true) {
+		c.bool(&lagUnknown)
+	}
+	for _, s := range a.Streams {
+		for i := range s.Topics {
+			c.set(&s.Topics[i].LagUnknown, lagUnknown)
 		}
 	}
-	t.Readable, t.Messages, t.Bytes, t.Appended = r.bool(), r.u64(), r.u64(), r.u64()
-	if n := r.count("groups", 12); n > 0 {
-		t.Groups = make([]GroupActivity, n)
-		for i := range t.Groups {
-			t.Groups[i] = GroupActivity{Name: r.str32("group name"), Behind: r.u64()}
-		}
-	}
+	return c
 }

@@ -49,48 +49,24 @@ type ExportMessages struct {
 	Extent bool
 }
 
-// Flags in the second trailing byte of ExportMessages.
-const (
-	exportGaps   = 1
-	exportBounds = 2
-	exportExtent = 4
-)
-
 // Code is CodeExportMessages.
 func (*ExportMessages) Code() Code { return CodeExportMessages }
 
 // Append encodes the body.
-func (e *ExportMessages) Append(dst []byte) []byte {
-	dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, e.StreamID), e.TopicID), e.PartitionID)
-	dst = le.AppendUint32(le.AppendUint64(dst, e.Offset), e.MaxBytes)
-	if !e.Packed {
-		return dst
-	}
-	var flags byte
-	if e.Gaps {
-		flags |= exportGaps
-	}
-	if e.Bounds {
-		flags |= exportBounds
-	}
-	if e.Extent {
-		flags |= exportExtent
-	}
-	if dst = append(dst, 1); flags != 0 {
-		dst = append(dst, flags)
-	}
-	return dst
-}
+func (e *ExportMessages) Append(dst []byte) []byte { return e.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (e *ExportMessages) Decode(src []byte) error {
-	r := reader{b: src}
-	*e = ExportMessages{StreamID: r.u32(), TopicID: r.u32(), PartitionID: r.u32(), Offset: r.u64(), MaxBytes: r.u32()}
-	if e.Packed = r.left() > 0 && r.u8() == 1; e.Packed && r.left() > 0 {
-		flags := r.u8()
-		e.Gaps, e.Bounds, e.Extent = flags&exportGaps != 0, flags&exportBounds != 0, flags&exportExtent != 0
+func (e *ExportMessages) Decode(src []byte) error { return e.layout(decoder(e, src)).err() }
+
+func (e *ExportMessages) layout(c *coder) *coder {
+	c.u32(&e.StreamID, &e.TopicID, &e.PartitionID).u64(&e.Offset).u32(&e.MaxBytes)
+	if c.optional(e.Packed) {
+		c.strictBool(&e.Packed)
 	}
-	return r.err()
+	if e.Packed && c.optional(e.Gaps || e.Bounds || e.Extent) {
+		c.bits(&e.Gaps, &e.Bounds, &e.Extent)
+	}
+	return c
 }
 
 // PartitionBounds is the result of ExportMessages with Bounds.
@@ -108,22 +84,17 @@ type PartitionBounds struct {
 }
 
 // Append encodes the bounds.
-func (b *PartitionBounds) Append(dst []byte) []byte {
-	dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, b.Start), b.Stable), b.Next)
-	if dst = appendBool(dst, b.Transactional); b.ExtentEnd != 0 {
-		dst = le.AppendUint64(dst, b.ExtentEnd)
-	}
-	return dst
-}
+func (b *PartitionBounds) Append(dst []byte) []byte { return b.layout(encoder(dst)).out }
 
 // Decode reads the bounds.
-func (b *PartitionBounds) Decode(src []byte) error {
-	r := reader{b: src}
-	*b = PartitionBounds{Start: r.u64(), Stable: r.u64(), Next: r.u64(), Transactional: r.u8() == 1}
-	if r.left() > 0 {
-		b.ExtentEnd = r.u64()
+func (b *PartitionBounds) Decode(src []byte) error { return b.layout(decoder(b, src)).err() }
+
+func (b *PartitionBounds) layout(c *coder) *coder {
+	c.u64(&b.Start, &b.Stable, &b.Next).strictBool(&b.Transactional)
+	if c.optional(b.ExtentEnd != 0) {
+		c.u64(&b.ExtentEnd)
 	}
-	return r.err()
+	return c
 }
 
 // RestoreUser restores a user from a backup (9010). Entry is the encoded metadata entry. The reply is empty.
@@ -212,33 +183,18 @@ type RestoreMessages struct {
 func (*RestoreMessages) Code() Code { return CodeRestoreMessages }
 
 // Append encodes the body.
-func (m *RestoreMessages) Append(dst []byte) []byte {
-	dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, m.StreamID), m.TopicID), m.PartitionID)
-	dst = le.AppendUint32(dst, uint32(len(m.Offsets)))
-	for _, o := range m.Offsets {
-		dst = appendStr32(le.AppendUint64(le.AppendUint32(append(dst, byte(o.Kind)), o.ID), o.Offset), o.Name)
-		if o.Kind == ConsumerKafkaGroup {
-			dst = appendStr32(dst, o.Metadata)
-		}
-	}
-	return append(dst, m.Records...)
-}
+func (m *RestoreMessages) Append(dst []byte) []byte { return m.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (m *RestoreMessages) Decode(src []byte) error {
-	r := reader{b: src}
-	*m = RestoreMessages{StreamID: r.u32(), TopicID: r.u32(), PartitionID: r.u32()}
-	if n := r.count("offsets", 17); n > 0 {
-		m.Offsets = make([]RestoredOffset, n)
-		for i := range m.Offsets {
-			m.Offsets[i] = RestoredOffset{Kind: ConsumerKind(r.u8()), ID: r.u32(), Offset: r.u64(), Name: r.str32("consumer name")}
-			if o := &m.Offsets[i]; o.Kind == ConsumerKafkaGroup {
-				o.Metadata = r.str32("offset metadata")
-			}
+func (m *RestoreMessages) Decode(src []byte) error { return m.layout(decoder(m, src)).err() }
+
+func (m *RestoreMessages) layout(c *coder) *coder {
+	return c.u32(&m.StreamID, &m.TopicID, &m.PartitionID).list(&m.Offsets, "offsets", 17, func(o *RestoredOffset) {
+		c.u8(&o.Kind).u32(&o.ID).u64(&o.Offset).str32(&o.Name, "consumer name")
+		if o.Kind == ConsumerKafkaGroup {
+			c.str32(&o.Metadata, "offset metadata")
 		}
-	}
-	m.Records = r.rest()
-	return r.err()
+	}).rest(&m.Records)
 }
 
 // MessagesRestored is the reply to RestoreMessages.
@@ -249,11 +205,9 @@ type MessagesRestored struct {
 }
 
 // Append encodes the payload.
-func (m *MessagesRestored) Append(dst []byte) []byte { return le.AppendUint64(dst, m.Next) }
+func (m *MessagesRestored) Append(dst []byte) []byte { return m.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (m *MessagesRestored) Decode(src []byte) error {
-	r := reader{b: src}
-	m.Next = r.u64()
-	return r.err()
-}
+func (m *MessagesRestored) Decode(src []byte) error { return m.layout(decoder(m, src)).err() }
+
+func (m *MessagesRestored) layout(c *coder) *coder { return c.u64(&m.Next) }

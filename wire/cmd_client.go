@@ -33,14 +33,12 @@ type GetClient struct {
 func (*GetClient) Code() Code { return CodeGetClient }
 
 // Append encodes the body.
-func (c *GetClient) Append(dst []byte) []byte { return le.AppendUint32(dst, c.ClientID) }
+func (q *GetClient) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *GetClient) Decode(src []byte) error {
-	r := reader{b: src}
-	c.ClientID = r.u32()
-	return r.err()
-}
+func (q *GetClient) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *GetClient) layout(c *coder) *coder { return c.u32(&q.ClientID) }
 
 // Transport is how a client is connected; a TLS connection is reported as the underlying transport.
 type Transport uint8
@@ -86,18 +84,10 @@ type Client struct {
 }
 
 // Append encodes the entry.
-func (c *Client) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, c.ID)
-	dst = le.AppendUint32(dst, c.UserID)
-	dst = appendStr32(append(dst, byte(c.Transport)), c.Address)
-	return le.AppendUint32(dst, c.ConsumerGroupsCount)
-}
+func (p *Client) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
-func (c *Client) decode(r *reader) {
-	*c = Client{
-		ID: r.u32(), UserID: r.u32(), Transport: Transport(r.u8()),
-		Address: r.str32("client address"), ConsumerGroupsCount: r.u32(),
-	}
+func (p *Client) layout(c *coder) *coder {
+	return c.u32(&p.ID, &p.UserID).u8(&p.Transport).str32(&p.Address, "client address").u32(&p.ConsumerGroupsCount)
 }
 
 // Membership is a group that a client is a member of.
@@ -112,34 +102,18 @@ type ClientDetails struct {
 }
 
 // Append encodes the payload.
-func (c *ClientDetails) Append(dst []byte) []byte {
-	e := c.Client
-	e.ConsumerGroupsCount = uint32(len(c.Groups))
-	dst = e.Append(dst)
-	for _, g := range c.Groups {
-		dst = le.AppendUint32(dst, g.StreamID)
-		dst = le.AppendUint32(dst, g.TopicID)
-		dst = le.AppendUint32(dst, g.GroupID)
-	}
-	return dst
-}
+func (p *ClientDetails) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *ClientDetails) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = ClientDetails{}
-	c.decode(&r)
-	n := c.ConsumerGroupsCount
-	if r.fail == nil && uint64(n)*12 > uint64(r.left()) {
-		return eof("client groups", r.off, int(uint64(n)*12), r.left())
-	}
-	if r.fail == nil && n > 0 {
-		c.Groups = make([]Membership, n)
-		for i := range c.Groups {
-			c.Groups[i] = Membership{StreamID: r.u32(), TopicID: r.u32(), GroupID: r.u32()}
-		}
-	}
-	return r.err()
+func (p *ClientDetails) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *ClientDetails) layout(c *coder) *coder {
+	head := p.Client
+	head.ConsumerGroupsCount = uint32(len(p.Groups))
+	head.layout(c)
+	return c.set(&p.Client, head).counted(&p.Groups, head.ConsumerGroupsCount, "client groups", 12, func(g *Membership) {
+		c.u32(&g.StreamID, &g.TopicID, &g.GroupID)
+	})
 }
 
 // Clients is the reply to GetClients.
@@ -148,23 +122,11 @@ type Clients struct {
 }
 
 // Append encodes the payload.
-func (c *Clients) Append(dst []byte) []byte {
-	for i := range c.Clients {
-		dst = c.Clients[i].Append(dst)
-	}
-	return dst
-}
+func (p *Clients) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *Clients) Decode(src []byte) error {
-	c.Clients = nil
-	for r := (reader{b: src}); r.left() > 0; {
-		var e Client
-		e.decode(&r)
-		if r.fail != nil {
-			return r.fail
-		}
-		c.Clients = append(c.Clients, e)
-	}
-	return nil
+func (p *Clients) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *Clients) layout(c *coder) *coder {
+	return c.untilEnd(&p.Clients, func(e *Client) { e.layout(c) })
 }

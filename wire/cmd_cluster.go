@@ -71,31 +71,18 @@ type Node struct {
 }
 
 // Append encodes the node.
-func (n *Node) Append(dst []byte) []byte {
-	dst = appendStr32(appendStr32(dst, n.Name), n.IP)
-	dst = le.AppendUint16(dst, n.TCP)
-	dst = le.AppendUint16(dst, n.QUIC)
-	dst = le.AppendUint16(dst, n.HTTP)
-	dst = le.AppendUint16(dst, n.WebSocket)
-	return append(dst, byte(n.Role), byte(n.Status))
+func (n *Node) Append(dst []byte) []byte { return n.layout(encoder(dst)).out }
+
+func (n *Node) layout(c *coder) *coder {
+	c.str32(&n.Name, "node name").str32(&n.IP, "node ip").u16(&n.TCP, &n.QUIC, &n.HTTP, &n.WebSocket)
+	at := c.in.off
+	c.u8(&n.Role).u8(&n.Status)
+	return c.inRange(&n.Role, "node role", RoleLeader, RoleFollower, at).
+		inRange(&n.Status, "node status", StatusHealthy, StatusMaintenance, at+1)
 }
 
 // nodeMinSize is the size of a node with empty texts.
 const nodeMinSize = 18
-
-func (n *Node) decode(r *reader) {
-	*n = Node{
-		Name: r.str32("node name"), IP: r.str32("node ip"),
-		TCP: r.u16(), QUIC: r.u16(), HTTP: r.u16(), WebSocket: r.u16(),
-		Role: NodeRole(r.u8()), Status: NodeStatus(r.u8()),
-	}
-	if r.fail == nil && n.Role > RoleFollower {
-		r.unknown("node role", r.off-2, byte(n.Role))
-	}
-	if r.fail == nil && n.Status > StatusMaintenance {
-		r.unknown("node status", r.off-1, byte(n.Status))
-	}
-}
 
 // Roster is the reply to GetClusterMetadata.
 type Roster struct {
@@ -104,36 +91,23 @@ type Roster struct {
 }
 
 // Leader returns the healthy node that has the leader role, or nil.
-func (c *Roster) Leader() *Node {
-	for i := range c.Nodes {
-		if c.Nodes[i].Role == RoleLeader && c.Nodes[i].Status == StatusHealthy {
-			return &c.Nodes[i]
+func (p *Roster) Leader() *Node {
+	for i := range p.Nodes {
+		if p.Nodes[i].Role == RoleLeader && p.Nodes[i].Status == StatusHealthy {
+			return &p.Nodes[i]
 		}
 	}
 	return nil
 }
 
 // Append encodes the payload.
-func (c *Roster) Append(dst []byte) []byte {
-	dst = appendStr32(dst, c.Name)
-	dst = le.AppendUint32(dst, uint32(len(c.Nodes)))
-	for i := range c.Nodes {
-		dst = c.Nodes[i].Append(dst)
-	}
-	return dst
-}
+func (p *Roster) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *Roster) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = Roster{Name: r.str32("cluster name")}
-	if n := r.count("nodes", nodeMinSize); n > 0 {
-		c.Nodes = make([]Node, n)
-		for i := range c.Nodes {
-			c.Nodes[i].decode(&r)
-		}
-	}
-	return r.err()
+func (p *Roster) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *Roster) layout(c *coder) *coder {
+	return c.str32(&p.Name, "cluster name").list(&p.Nodes, "nodes", nodeMinSize, func(n *Node) { n.layout(c) })
 }
 
 // AttachmentSize is the size of an Attachment on the wire.
@@ -147,14 +121,10 @@ type Attachment struct {
 }
 
 // Append encodes the 32 bytes.
-func (a Attachment) Append(dst []byte) []byte {
-	dst = AppendU128(dst, a.ClientID)
-	dst = le.AppendUint64(dst, a.Session)
-	return le.AppendUint64(dst, a.Watermark)
-}
+func (a Attachment) Append(dst []byte) []byte { return a.layout(encoder(dst)).out }
 
-func (a *Attachment) decode(r *reader) {
-	*a = Attachment{ClientID: r.u128(), Session: r.u64(), Watermark: r.u64()}
+func (a *Attachment) layout(c *coder) *coder {
+	return c.u128(&a.ClientID).u64(&a.Session, &a.Watermark)
 }
 
 // AttachConsumerSession lets a data connection act for a session (14). Reply: Empty.
@@ -166,11 +136,7 @@ type AttachConsumerSession struct {
 func (*AttachConsumerSession) Code() Code { return CodeAttachConsumerSession }
 
 // Decode reads the body.
-func (a *AttachConsumerSession) Decode(src []byte) error {
-	r := reader{b: src}
-	a.decode(&r)
-	return r.err()
-}
+func (a *AttachConsumerSession) Decode(src []byte) error { return a.layout(decoder(a, src)).err() }
 
 // Route is the reply to GetPollRouting and GetConsumerOffsetRouting.
 type Route struct {
@@ -179,12 +145,12 @@ type Route struct {
 }
 
 // Append encodes the payload.
-func (t *Route) Append(dst []byte) []byte { return t.Primary.Append(t.Session.Append(dst)) }
+func (t *Route) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *Route) Decode(src []byte) error {
-	r := reader{b: src}
-	t.Session.decode(&r)
-	t.Primary.decode(&r)
-	return r.err()
+func (t *Route) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *Route) layout(c *coder) *coder {
+	t.Session.layout(c)
+	return t.Primary.layout(c)
 }

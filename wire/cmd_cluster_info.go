@@ -13,15 +13,13 @@ type GetClusterInfo struct {
 func (*GetClusterInfo) Code() Code { return CodeGetClusterInfo }
 
 // Append encodes the body.
-func (g *GetClusterInfo) Append(dst []byte) []byte {
-	return appendStr32(appendBool(dst, g.Health), g.Node)
-}
+func (g *GetClusterInfo) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetClusterInfo) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GetClusterInfo{Health: r.bool(), Node: r.str32("node name")}
-	return r.err()
+func (g *GetClusterInfo) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetClusterInfo) layout(c *coder) *coder {
+	return c.bool(&g.Health).str32(&g.Node, "node name")
 }
 
 // ClusterInfo is the reply to GetClusterInfo.
@@ -133,122 +131,48 @@ type TopicUsage struct {
 }
 
 // Append encodes the payload.
-func (c *ClusterInfo) Append(dst []byte) []byte {
-	dst = appendRecords(appendStr32(appendStr32(dst, c.Name), c.ID), c.Nodes, func(dst []byte, n *NodeInfo) []byte {
-		dst = appendStr32(le.AppendUint32(appendStr32(dst, n.Name), n.BrokerID), n.Rack)
-		return appendRecords(appendStr32(appendBools(dst, n.Reachable, n.Controller), n.Address), n.Listeners,
-			func(dst []byte, l *KafkaListener) []byte { return appendStr32(appendStr32(dst, l.Name), l.Address) })
-	})
-	dst = appendOptionalRecord(dst, c.Health, appendHealth)
-	dst = appendOptionalRecord(dst, c.Details, func(dst []byte, d *NodeDetails) []byte { return d.Append(dst) })
-	if c.SchemaRegistry == "" {
-		return dst
-	}
-	return appendStr32(dst, c.SchemaRegistry)
-}
+func (p *ClusterInfo) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *ClusterInfo) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = ClusterInfo{
-		Name: r.str32("cluster name"), ID: r.str32("cluster id"), Nodes: readRecords(&r, "nodes", readNodeInfo),
-		Health: readOptionalRecord(&r, "health", readHealth), Details: readOptionalRecord(&r, "details", readNodeDetails),
-	}
-	if r.left() > 0 {
-		c.SchemaRegistry = r.str32("schema registry")
-	}
-	return r.err()
-}
+func (p *ClusterInfo) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
 
-func readNodeInfo(r *reader) NodeInfo {
-	return NodeInfo{
-		Name: r.str32("node name"), BrokerID: r.u32(), Rack: r.str32("rack"), Reachable: r.bool(), Controller: r.bool(),
-		Address: r.str32("address"), Listeners: readRecords(r, "listeners", func(r *reader) KafkaListener {
-			return KafkaListener{Name: r.str32("listener name"), Address: r.str32("address")}
-		}),
-	}
-}
-
-func appendHealth(dst []byte, h *ClusterHealth) []byte {
-	partition := func(dst []byte, p *NamedPartition) []byte {
-		return le.AppendUint32(appendStr32(dst, p.Topic), p.Partition)
-	}
-	dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, h.PartitionsCount), h.OfflineCount), h.UnderReplicatedCount)
-	dst = appendRecords(appendRecords(dst, h.Offline, partition), h.UnderReplicated, partition)
-	dst = appendRecords(dst, h.NotReady, func(dst []byte, p *NodeProblem) []byte { return appendStr32(appendStr32(dst, p.Node), p.Reason) })
-	if len(h.Findings)+len(h.Diagnosis) == 0 {
-		return dst
-	}
-	dst = appendRecords(dst, h.Findings, func(dst []byte, f *HealthFinding) []byte {
-		return appendStr32(appendOptionalRecord(appendStr32(dst, f.Node), f.Partition, partition), f.Problem)
+func (p *ClusterInfo) layout(c *coder) *coder {
+	c.str32(&p.Name, "cluster name").str32(&p.ID, "cluster id").records(&p.Nodes, "nodes", func(n *NodeInfo) {
+		c.str32(&n.Name, "node name").u32(&n.BrokerID).str32(&n.Rack, "rack").bool(&n.Reachable, &n.Controller).str32(&n.Address, "address")
+		c.records(&n.Listeners, "listeners", func(l *KafkaListener) { c.str32(&l.Name, "listener name").str32(&l.Address, "address") })
 	})
-	if len(h.Diagnosis) == 0 {
-		return dst
+	c.optionalRecord(&p.Health, "health", c.health).optionalRecord(&p.Details, "details", func(d *NodeDetails) { d.layout(c) })
+	if c.optional(p.SchemaRegistry != "") {
+		c.str32(&p.SchemaRegistry, "schema registry")
 	}
-	return appendRecords(dst, h.Diagnosis, appendDiagnosis)
+	return c
 }
 
-func readHealth(r *reader) ClusterHealth {
-	partition := func(r *reader) NamedPartition {
-		return NamedPartition{Topic: r.str32("topic name"), Partition: r.u32()}
-	}
-	h := ClusterHealth{
-		PartitionsCount: r.u32(), OfflineCount: r.u32(), UnderReplicatedCount: r.u32(),
-		Offline: readRecords(r, "offline partitions", partition), UnderReplicated: readRecords(r, "under-replicated partitions", partition),
-		NotReady: readRecords(r, "nodes", func(r *reader) NodeProblem { return NodeProblem{r.str32("node name"), r.str32("reason")} }),
-	}
-	if r.left() > 0 {
-		h.Findings = readRecords(r, "findings", func(r *reader) HealthFinding {
-			return HealthFinding{r.str32("node name"), readOptionalRecord(r, "partition", partition), r.str32("problem")}
+func (c *coder) health(h *ClusterHealth) {
+	partition := func(p *NamedPartition) { c.str32(&p.Topic, "topic name").u32(&p.Partition) }
+	c.u32(&h.PartitionsCount, &h.OfflineCount, &h.UnderReplicatedCount)
+	c.records(&h.Offline, "offline partitions", partition).records(&h.UnderReplicated, "under-replicated partitions", partition)
+	c.records(&h.NotReady, "nodes", func(p *NodeProblem) { c.str32(&p.Node, "node name").str32(&p.Reason, "reason") })
+	if c.optional(len(h.Findings)+len(h.Diagnosis) > 0) {
+		c.records(&h.Findings, "findings", func(f *HealthFinding) {
+			c.str32(&f.Node, "node name").optionalRecord(&f.Partition, "partition", partition).str32(&f.Problem, "problem")
 		})
 	}
-	if r.left() > 0 {
-		h.Diagnosis = readRecords(r, "diagnoses", readDiagnosis)
+	if c.optional(len(h.Diagnosis) > 0) {
+		c.records(&h.Diagnosis, "diagnoses", c.diagnosis)
 	}
-	return h
 }
 
 // Append encodes the details.
-func (d *NodeDetails) Append(dst []byte) []byte {
-	dst = le.AppendUint64(le.AppendUint64(appendStr32(appendStr32(dst, d.Version), d.DataDir), d.DiskSize), d.DiskFree)
-	dst = appendRecords(dst, d.Config, func(dst []byte, s *NodeSetting) []byte {
-		return appendStr32(appendStr32(appendStr32(dst, s.Key), s.Value), s.Source)
-	})
-	return appendRecords(dst, d.Topics, func(dst []byte, t *TopicUsage) []byte {
-		dst = le.AppendUint32(le.AppendUint32(appendStr32(dst, t.Name), t.StreamID), t.TopicID)
-		return le.AppendUint64(le.AppendUint32(dst, t.Replicas), t.Bytes)
-	})
-}
+func (d *NodeDetails) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the details.
-func (d *NodeDetails) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = readNodeDetails(&r)
-	return r.err()
-}
+func (d *NodeDetails) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
 
-func readNodeDetails(r *reader) NodeDetails {
-	return NodeDetails{
-		Version: r.str32("version"), DataDir: r.str32("data directory"), DiskSize: r.u64(), DiskFree: r.u64(),
-		Config: readRecords(r, "settings", func(r *reader) NodeSetting {
-			return NodeSetting{Key: r.str32("key"), Value: r.str32("value"), Source: r.str32("source")}
-		}),
-		Topics: readRecords(r, "topics", func(r *reader) TopicUsage {
-			return TopicUsage{Name: r.str32("topic name"), StreamID: r.u32(), TopicID: r.u32(), Replicas: r.u32(), Bytes: r.u64()}
-		}),
-	}
-}
-
-func appendOptionalRecord[T any](dst []byte, record *T, encode func([]byte, *T) []byte) []byte {
-	if record == nil {
-		return appendRecords(dst, nil, encode)
-	}
-	return appendRecords(dst, []T{*record}, encode)
-}
-
-func readOptionalRecord[T any](r *reader, what string, decode func(*reader) T) *T {
-	if records := readRecords(r, what, decode); len(records) > 0 {
-		return &records[0]
-	}
-	return nil
+func (d *NodeDetails) layout(c *coder) *coder {
+	c.str32(&d.Version, "version").str32(&d.DataDir, "data directory").u64(&d.DiskSize, &d.DiskFree)
+	c.records(&d.Config, "settings", func(s *NodeSetting) { c.str32(&s.Key, "key").str32(&s.Value, "value").str32(&s.Source, "source") })
+	return c.records(&d.Topics, "topics", func(t *TopicUsage) {
+		c.str32(&t.Name, "topic name").u32(&t.StreamID, &t.TopicID, &t.Replicas).u64(&t.Bytes)
+	})
 }

@@ -34,24 +34,14 @@ type Connection struct {
 }
 
 // Append encodes the payload.
-func (c *Connections) Append(dst []byte) []byte {
-	dst = appendEach(appendStr32(dst, c.Node), c.Unreachable, appendStr32)
-	return appendEach(dst, c.Connections, func(dst []byte, c Connection) []byte {
-		dst = appendTexts(c.Client.Append(dst), c.Node, c.User, c.KafkaClientID, c.SoftwareName, c.SoftwareVersion)
-		return appendEach(dst, c.Groups, appendStr32)
-	})
-}
+func (p *Connections) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *Connections) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = Connections{r.str32("node name"), r.texts("node names"), readEach(&r, "connections", 41, func() Connection {
-		var client Client
-		client.decode(&r)
-		return Connection{
-			client, r.str32("node name"), r.str32("user name"), r.str32("client id"), r.str32("software name"), r.str32("software version"),
-			r.texts("group names"),
-		}
-	})}
-	return r.err()
+func (p *Connections) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *Connections) layout(c *coder) *coder {
+	return c.str32(&p.Node, "node name").texts(&p.Unreachable, "node names").list(&p.Connections, "connections", 41, func(n *Connection) {
+		n.layout(c).str32(&n.Node, "node name").str32(&n.User, "user name").str32(&n.KafkaClientID, "client id")
+		c.str32(&n.SoftwareName, "software name").str32(&n.SoftwareVersion, "software version").texts(&n.Groups, "group names")
+	})
 }

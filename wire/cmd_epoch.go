@@ -11,26 +11,18 @@ type TopicIdentityWithEpoch struct {
 }
 
 // Append encodes the payload.
-func (t *TopicIdentityWithEpoch) Append(dst []byte) []byte {
-	dst = t.TopicIdentity.Append(dst)
-	if t.Epoch == 0 {
-		return dst
-	}
-	if dst = le.AppendUint64(dst, t.Epoch); t.Compacted {
-		dst = append(dst, 1)
-	}
-	return dst
-}
+func (t *TopicIdentityWithEpoch) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TopicIdentityWithEpoch) Decode(src []byte) error {
-	t.Epoch, t.Compacted = 0, false
-	if err := t.TopicIdentity.Decode(src); err != nil {
-		return err
+func (t *TopicIdentityWithEpoch) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TopicIdentityWithEpoch) layout(c *coder) *coder {
+	t.TopicIdentity.layout(c)
+	if c.optionalSized(t.Epoch != 0, 8) {
+		c.u64(&t.Epoch)
+		if c.optional(t.Compacted) {
+			c.bits(&t.Compacted)
+		}
 	}
-	const fixed = 4 + 4 + 8 + 4 // stream, topic, creation time, number of partitions
-	if rest := src[fixed+8*len(t.Partitions):]; len(rest) >= 8 {
-		t.Epoch, t.Compacted = le.Uint64(rest), len(rest) > 8 && rest[8]&1 != 0
-	}
-	return nil
+	return c
 }

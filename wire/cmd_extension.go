@@ -46,16 +46,12 @@ type Capabilities struct {
 func (*Capabilities) Code() Code { return CodeCapabilities }
 
 // Append encodes the body.
-func (c *Capabilities) Append(dst []byte) []byte {
-	return le.AppendUint64(le.AppendUint32(dst, c.Version), c.Flags)
-}
+func (q *Capabilities) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *Capabilities) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = Capabilities{Version: r.u32(), Flags: r.u64()}
-	return r.err()
-}
+func (q *Capabilities) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *Capabilities) layout(c *coder) *coder { return c.u32(&q.Version).u64(&q.Flags) }
 
 // CapabilitiesReply is the reply to Capabilities.
 //
@@ -71,23 +67,14 @@ type CapabilitiesReply struct {
 }
 
 // Append encodes the payload.
-func (c *CapabilitiesReply) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, c.Version)
-	dst = le.AppendUint64(dst, c.Flags)
-	dst = le.AppendUint16(dst, c.MaxInFlight)
-	dst = le.AppendUint16(dst, c.RememberedIDs)
-	dst = le.AppendUint32(dst, c.MaxFrame)
-	return appendStr32(AppendU128(dst, c.ClusterID), c.NodeName)
-}
+func (p *CapabilitiesReply) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *CapabilitiesReply) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CapabilitiesReply{
-		Version: r.u32(), Flags: r.u64(), MaxInFlight: r.u16(), RememberedIDs: r.u16(), MaxFrame: r.u32(),
-		ClusterID: r.u128(), NodeName: r.str32("node name"),
-	}
-	return r.err()
+func (p *CapabilitiesReply) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *CapabilitiesReply) layout(c *coder) *coder {
+	c.u32(&p.Version).u64(&p.Flags).u16(&p.MaxInFlight, &p.RememberedIDs).u32(&p.MaxFrame)
+	return c.u128(&p.ClusterID).str32(&p.NodeName, "node name")
 }
 
 // Ticket requests a short-lived token with which data links log in (9001). Reply: TicketReply.
@@ -111,16 +98,12 @@ type TicketReply struct {
 }
 
 // Append encodes the payload.
-func (t *TicketReply) Append(dst []byte) []byte {
-	return le.AppendUint64(appendName(dst, t.Token), t.Valid)
-}
+func (t *TicketReply) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TicketReply) Decode(src []byte) error {
-	r := reader{b: src}
-	*t = TicketReply{Token: r.name("ticket"), Valid: r.u64()}
-	return r.err()
-}
+func (t *TicketReply) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TicketReply) layout(c *coder) *coder { return c.name(&t.Token, "ticket").u64(&t.Valid) }
 
 // TransferKind selects the group whose leadership is transferred.
 type TransferKind uint8
@@ -147,23 +130,14 @@ type TransferLeader struct {
 func (*TransferLeader) Code() Code { return CodeTransferLeader }
 
 // Append encodes the body.
-func (t *TransferLeader) Append(dst []byte) []byte {
-	dst = t.Topic.Append(t.Stream.Append(append(dst, byte(t.Kind))))
-	dst = appendStr32(le.AppendUint32(dst, t.Partition), t.Target)
-	return appendBool(dst, t.Keep)
-}
+func (t *TransferLeader) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (t *TransferLeader) Decode(src []byte) error {
-	r := reader{b: src}
-	*t = TransferLeader{
-		Kind: TransferKind(r.u8()), Stream: r.ident("stream id"), Topic: r.ident("topic id"), Partition: r.u32(),
-		Target: r.str32("target node"), Keep: r.bool(),
-	}
-	if r.fail == nil && t.Kind > TransferPartition {
-		r.unknown("transfer kind", 0, byte(t.Kind))
-	}
-	return r.err()
+func (t *TransferLeader) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TransferLeader) layout(c *coder) *coder {
+	c.u8(&t.Kind).topicRef(&t.Stream, &t.Topic).u32(&t.Partition).str32(&t.Target, "target node").bool(&t.Keep)
+	return c.inRange(&t.Kind, "transfer kind", TransferMetadata, TransferPartition, 0)
 }
 
 // TransferLeaderReply is the reply to TransferLeader.
@@ -175,15 +149,13 @@ type TransferLeaderReply struct {
 }
 
 // Append encodes the payload.
-func (t *TransferLeaderReply) Append(dst []byte) []byte {
-	return appendStr32(le.AppendUint64(dst, t.Term), t.Node)
-}
+func (t *TransferLeaderReply) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TransferLeaderReply) Decode(src []byte) error {
-	r := reader{b: src}
-	*t = TransferLeaderReply{Term: r.u64(), Node: r.str32("node name")}
-	return r.err()
+func (t *TransferLeaderReply) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TransferLeaderReply) layout(c *coder) *coder {
+	return c.u64(&t.Term).str32(&t.Node, "node name")
 }
 
 // ClusterStatusGroups asks ClusterStatus for the groups too.
@@ -200,14 +172,12 @@ type ClusterStatus struct {
 func (*ClusterStatus) Code() Code { return CodeClusterStatus }
 
 // Append encodes the body.
-func (c *ClusterStatus) Append(dst []byte) []byte { return append(dst, c.Flags) }
+func (q *ClusterStatus) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *ClusterStatus) Decode(src []byte) error {
-	r := reader{b: src}
-	c.Flags = r.u8()
-	return r.err()
-}
+func (q *ClusterStatus) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ClusterStatus) layout(c *coder) *coder { return c.u8(&q.Flags) }
 
 // NodeState is a node as the responding node sees it.
 //
@@ -217,6 +187,10 @@ type NodeState struct {
 	Role         NodeRole
 	Reachable    bool
 	StartCounter uint64
+}
+
+func (c *coder) nodeState(n *NodeState) *coder {
+	return c.str32(&n.Name, "node name").u8(&n.Role).bool(&n.Reachable).u64(&n.StartCounter)
 }
 
 // NoNode stands for "no node" where a node is named by its index.
@@ -268,94 +242,27 @@ const NodeReady = "ready"
 const NodeWaitingToStop = ", waiting to stop: "
 
 // Append encodes the payload.
-func (c *ClusterStatusReply) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(c.Nodes)))
-	for i := range c.Nodes {
-		n := &c.Nodes[i]
-		dst = appendBool(append(appendStr32(dst, n.Name), byte(n.Role)), n.Reachable)
-		dst = le.AppendUint64(dst, n.StartCounter)
-	}
-	dst = le.AppendUint32(dst, uint32(len(c.Groups)))
-	for i := range c.Groups {
-		g := &c.Groups[i]
-		for _, v := range [...]uint32{g.StreamID, g.TopicID, g.PartitionID, g.Primary, g.Preferred} {
-			dst = le.AppendUint32(dst, v)
-		}
-		dst = le.AppendUint64(le.AppendUint64(dst, g.Term), g.Commit)
-		dst = le.AppendUint32(dst, uint32(len(g.Followers)))
-		for _, f := range g.Followers {
-			dst = le.AppendUint64(le.AppendUint32(dst, f.Node), f.Match)
-		}
-	}
-	dst = le.AppendUint32(dst, uint32(len(c.Memory)))
-	for _, a := range c.Memory {
-		dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(appendStr32(dst, a.Name), a.Used), a.Size), a.Full)
-	}
-	dst = le.AppendUint32(dst, uint32(len(c.Messages)))
-	for _, n := range c.Messages {
-		dst = le.AppendUint64(dst, n)
-	}
-	dst = le.AppendUint32(dst, uint32(len(c.Conditions)))
-	for _, text := range c.Conditions {
-		dst = appendStr32(dst, text)
-	}
-	return dst
-}
+func (p *ClusterStatusReply) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *ClusterStatusReply) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = ClusterStatusReply{}
-	if n := r.count("nodes", 14); n > 0 {
-		c.Nodes = make([]NodeState, n)
-		for i := range c.Nodes {
-			c.Nodes[i] = NodeState{Name: r.str32("node name"), Role: NodeRole(r.u8()), Reachable: r.bool(), StartCounter: r.u64()}
-		}
+func (p *ClusterStatusReply) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *ClusterStatusReply) layout(c *coder) *coder {
+	c.list(&p.Nodes, "nodes", 14, func(n *NodeState) { c.nodeState(n) })
+	c.list(&p.Groups, "groups", 40, func(g *GroupState) {
+		c.u32(&g.StreamID, &g.TopicID, &g.PartitionID, &g.Primary, &g.Preferred).u64(&g.Term, &g.Commit)
+		c.list(&g.Followers, "followers", 12, func(f *FollowerState) { c.u32(&f.Node).u64(&f.Match) })
+	})
+	if c.optionalSized(true, 4) {
+		c.list(&p.Memory, "memory accounts", 28, func(a *MemoryAccount) { c.str32(&a.Name, "account name").u64(&a.Used, &a.Size, &a.Full) })
 	}
-	if n := r.count("groups", 40); n > 0 {
-		c.Groups = make([]GroupState, n)
-		for i := range c.Groups {
-			g := &c.Groups[i]
-			*g = GroupState{
-				StreamID: r.u32(), TopicID: r.u32(), PartitionID: r.u32(), Primary: r.u32(), Preferred: r.u32(),
-				Term: r.u64(), Commit: r.u64(),
-			}
-			if n := r.count("followers", 12); n > 0 {
-				g.Followers = make([]FollowerState, n)
-				for j := range g.Followers {
-					g.Followers[j] = FollowerState{Node: r.u32(), Match: r.u64()}
-				}
-			}
-		}
+	if c.optionalSized(true, 4) {
+		c.u64s(&p.Messages, "partitions with messages")
 	}
-	if r.left() < 4 {
-		return r.err()
+	if c.optionalSized(true, 4) {
+		c.list(&p.Conditions, "conditions", 4, func(text *string) { c.str32(text, "condition") })
 	}
-	if n := r.count("memory accounts", 28); n > 0 {
-		c.Memory = make([]MemoryAccount, n)
-		for i := range c.Memory {
-			c.Memory[i] = MemoryAccount{Name: r.str32("account name"), Used: r.u64(), Size: r.u64(), Full: r.u64()}
-		}
-	}
-	if r.left() < 4 {
-		return r.err()
-	}
-	if n := r.count("partitions with messages", 8); n > 0 {
-		c.Messages = make([]uint64, n)
-		for i := range c.Messages {
-			c.Messages[i] = r.u64()
-		}
-	}
-	if r.left() < 4 {
-		return r.err()
-	}
-	if n := r.count("conditions", 4); n > 0 {
-		c.Conditions = make([]string, n)
-		for i := range c.Conditions {
-			c.Conditions[i] = r.str32("condition")
-		}
-	}
-	return r.err()
+	return c
 }
 
 // GetHolders requests the consumers that keep messages of a topic from being deleted by retention or by DeleteSegments (9004). Reply:
@@ -370,14 +277,10 @@ type GetHolders struct {
 func (*GetHolders) Code() Code { return CodeGetHolders }
 
 // Append encodes the body.
-func (g *GetHolders) Append(dst []byte) []byte { return g.Topic.Append(g.Stream.Append(dst)) }
+func (g *GetHolders) Append(dst []byte) []byte { return (*GetTopic)(g).Append(dst) }
 
 // Decode reads the body.
-func (g *GetHolders) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GetHolders{Stream: r.ident("stream id"), Topic: r.ident("topic id")}
-	return r.err()
-}
+func (g *GetHolders) Decode(src []byte) error { return (*GetTopic)(g).Decode(src) }
 
 // Holder is a consumer for which messages are retained.
 //
@@ -398,27 +301,13 @@ type Holders struct {
 }
 
 // Append encodes the payload.
-func (h *Holders) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(h.Holders)))
-	for _, c := range h.Holders {
-		dst = append(le.AppendUint32(dst, c.PartitionID), byte(c.Kind))
-		dst = le.AppendUint32(dst, c.ID)
-		dst = le.AppendUint64(le.AppendUint64(dst, c.Offset), c.Bytes)
-	}
-	return dst
-}
+func (h *Holders) Append(dst []byte) []byte { return h.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (h *Holders) Decode(src []byte) error {
-	r := reader{b: src}
-	*h = Holders{}
-	if n := r.count("holders", 25); n > 0 {
-		h.Holders = make([]Holder, n)
-		for i := range h.Holders {
-			h.Holders[i] = Holder{PartitionID: r.u32(), Kind: ConsumerKind(r.u8()), ID: r.u32(), Offset: r.u64(), Bytes: r.u64()}
-		}
-	}
-	return r.err()
+func (h *Holders) Decode(src []byte) error { return h.layout(decoder(h, src)).err() }
+
+func (h *Holders) layout(c *coder) *coder {
+	return c.list(&h.Holders, "holders", 25, func(e *Holder) { c.u32(&e.PartitionID).u8(&e.Kind).u32(&e.ID).u64(&e.Offset, &e.Bytes) })
 }
 
 // GetLags requests the consumer lag in a topic's partitions, starting at partition First (9005). Reply: Lags.
@@ -440,27 +329,26 @@ type GetLags struct {
 func (*GetLags) Code() Code { return CodeGetLags }
 
 // Append encodes the body.
-func (g *GetLags) Append(dst []byte) []byte {
-	dst = le.AppendUint32(g.Topic.Append(g.Stream.Append(dst)), g.First)
-	if g.Kafka {
-		dst = append(dst, 2)
-	} else if g.External {
-		dst = append(dst, 1)
-	} else if g.OnlyFirst {
-		dst = append(dst, 3)
-	}
-	return dst
-}
+func (g *GetLags) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetLags) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GetLags{Stream: r.ident("stream id"), Topic: r.ident("topic id"), First: r.u32()}
-	if r.left() > 0 {
-		which := r.u8()
-		g.External, g.Kafka, g.OnlyFirst = which == 1, which == 2, which == 3
+func (g *GetLags) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetLags) layout(c *coder) *coder {
+	c.topicRef(&g.Stream, &g.Topic).u32(&g.First)
+	var which uint8
+	switch {
+	case g.Kafka:
+		which = 2
+	case g.External:
+		which = 1
+	case g.OnlyFirst:
+		which = 3
 	}
-	return r.err()
+	if c.optional(which != 0) {
+		c.u8(&which)
+	}
+	return c.set(&g.External, which == 1).set(&g.Kafka, which == 2).set(&g.OnlyFirst, which == 3)
 }
 
 // Lag is the lag of a consumer in a partition.
@@ -509,103 +397,83 @@ type Lags struct {
 }
 
 // Append encodes the payload.
-func (l *Lags) Append(dst []byte) []byte {
-	dst = le.AppendUint32(le.AppendUint32(dst, l.More), uint32(len(l.Lags)))
-	for i := range l.Lags {
-		c := &l.Lags[i]
-		dst = append(le.AppendUint32(dst, c.PartitionID), byte(c.Kind))
-		dst = le.AppendUint32(dst, c.ID)
-		dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, c.Next), c.End), c.Waiting)
-	}
-	named := make(map[uint32]bool)
-	at := len(dst)
-	dst = le.AppendUint32(dst, 0)
-	for i := range l.Lags {
-		if c := &l.Lags[i]; c.Name != "" && c.Kind != ConsumerKafkaGroup && !named[c.ID] {
-			named[c.ID] = true
-			dst = appendStr32(le.AppendUint32(dst, c.ID), c.Name)
-		}
-	}
-	le.PutUint32(dst[at:], uint32(len(named)))
-	dst = l.appendStored(dst)
-	for i := range l.Lags {
-		if c := &l.Lags[i]; c.Kind == ConsumerKafkaGroup {
-			dst = appendStr32(le.AppendUint32(appendStr32(dst, c.Name), c.Members), c.Metadata)
-		}
-	}
-	if slices.ContainsFunc(l.Lags, func(c Lag) bool { return c.Left }) {
-		for i := range l.Lags {
-			dst = appendBool(dst, l.Lags[i].Left)
-		}
-	}
-	return dst
-}
-
-func (l *Lags) appendStored(dst []byte) []byte {
-	at, count := len(dst), uint32(0)
-	dst = le.AppendUint32(dst, 0)
-	for i := range l.Lags {
-		if c := &l.Lags[i]; c.Stored {
-			dst = le.AppendUint64(le.AppendUint32(dst, uint32(i)), c.Offset)
-			count++
-		}
-	}
-	if count == 0 && !slices.ContainsFunc(l.Lags, func(c Lag) bool { return c.Kind == ConsumerKafkaGroup }) {
-		return dst[:at]
-	}
-	le.PutUint32(dst[at:], count)
-	return dst
-}
-
-func (l *Lags) decodeStored(r *reader) {
-	for range r.count("stored offsets", 12) {
-		at := r.off
-		i, offset := r.u32(), r.u64()
-		if int64(i) >= int64(len(l.Lags)) {
-			r.setErr(invalid("stored offset of a lag that is not in the reply", at))
-			return
-		}
-		l.Lags[i].Stored, l.Lags[i].Offset = true, offset
-	}
-}
+func (l *Lags) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (l *Lags) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = Lags{More: r.u32()}
-	if n := r.count("lags", 33); n > 0 {
-		l.Lags = make([]Lag, n)
-		for i := range l.Lags {
-			l.Lags[i] = Lag{PartitionID: r.u32(), Kind: ConsumerKind(r.u8()), ID: r.u32(), Next: r.u64(), End: r.u64(), Waiting: r.u64()}
+func (l *Lags) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *Lags) layout(c *coder) *coder {
+	c.u32(&l.More).list(&l.Lags, "lags", 33, func(e *Lag) { c.u32(&e.PartitionID).u8(&e.Kind).u32(&e.ID).u64(&e.Next, &e.End, &e.Waiting) })
+	if !c.optionalSized(true, 4) {
+		return c
+	}
+	l.names(c)
+	anyKafka := slices.ContainsFunc(l.Lags, func(e Lag) bool { return e.Kind == ConsumerKafkaGroup })
+	if c.optionalSized(anyKafka || slices.ContainsFunc(l.Lags, func(e Lag) bool { return e.Stored }), 4) {
+		l.storedOffsets(c)
+	}
+	for i := range l.Lags {
+		if e := &l.Lags[i]; e.Kind == ConsumerKafkaGroup {
+			c.str32(&e.Name, "group name").u32(&e.Members).str32(&e.Metadata, "offset metadata")
 		}
 	}
-	if r.left() < 4 {
-		return r.err()
+	anyLeft := slices.ContainsFunc(l.Lags, func(e Lag) bool { return e.Left })
+	if c.optionalSized(anyLeft, len(l.Lags)) && (anyKafka || !c.decoding) {
+		for i := range l.Lags {
+			c.bool(&l.Lags[i].Left)
+		}
 	}
+	return c
+}
+
+// names has each consumer's name once, although it applies to the consumer's lags in all partitions.
+func (l *Lags) names(c *coder) {
 	names := make(map[uint32]string)
-	for range r.count("names of consumers", 8) {
-		id := r.u32()
-		names[id] = r.str32("consumer name")
-	}
-	for i := range l.Lags {
-		if c := &l.Lags[i]; c.Kind != ConsumerGroup {
-			c.Name = names[c.ID]
+	if c.decoding {
+		for range c.in.count("names of consumers", 8) {
+			id := c.in.u32()
+			names[id] = c.in.str32("consumer name")
 		}
-	}
-	if r.left() >= 4 {
-		l.decodeStored(&r)
-	}
-	for i := range l.Lags {
-		if c := &l.Lags[i]; c.Kind == ConsumerKafkaGroup {
-			c.Name, c.Members, c.Metadata = r.str32("group name"), r.u32(), r.str32("offset metadata")
-		}
-	}
-	if r.left() >= len(l.Lags) && slices.ContainsFunc(l.Lags, func(c Lag) bool { return c.Kind == ConsumerKafkaGroup }) {
 		for i := range l.Lags {
-			l.Lags[i].Left = r.bool()
+			if e := &l.Lags[i]; e.Kind != ConsumerGroup {
+				e.Name = names[e.ID]
+			}
+		}
+		return
+	}
+	at := len(c.out)
+	c.out = le.AppendUint32(c.out, 0)
+	for i := range l.Lags {
+		if e := &l.Lags[i]; e.Name != "" && e.Kind != ConsumerKafkaGroup && names[e.ID] == "" {
+			names[e.ID] = e.Name
+			c.out = appendStr32(le.AppendUint32(c.out, e.ID), e.Name)
 		}
 	}
-	return r.err()
+	le.PutUint32(c.out[at:], uint32(len(names)))
+}
+
+// storedOffsets is a list of (index of the lag, offset). An encoder skips to each lag that has one.
+func (l *Lags) storedOffsets(c *coder) {
+	stored := 0
+	for i := range l.Lags {
+		if l.Lags[i].Stored {
+			stored++
+		}
+	}
+	var i uint32
+	for range c.count(stored, "stored offsets", 12) {
+		for !c.decoding && !l.Lags[i].Stored {
+			i++
+		}
+		at := c.in.off
+		c.u32(&i)
+		if int64(i) >= int64(len(l.Lags)) {
+			c.in.setErr(invalid("stored offset of a lag that is not in the reply", at))
+			return
+		}
+		c.set(&l.Lags[i].Stored, true).u64(&l.Lags[i].Offset)
+		i++
+	}
 }
 
 // AwaitMessages is a long poll: the server replies once there are messages to read (9006). The reply is that of a poll. It is empty after
@@ -674,21 +542,11 @@ type TopicIdentity struct {
 }
 
 // Append encodes the payload.
-func (t *TopicIdentity) Append(dst []byte) []byte {
-	dst = le.AppendUint32(le.AppendUint32(dst, t.StreamID), t.TopicID)
-	dst = le.AppendUint32(le.AppendUint64(dst, t.CreatedAt), uint32(len(t.Partitions)))
-	for _, created := range t.Partitions {
-		dst = le.AppendUint64(dst, created)
-	}
-	return dst
-}
+func (t *TopicIdentity) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TopicIdentity) Decode(src []byte) error {
-	r := reader{b: src}
-	*t = TopicIdentity{StreamID: r.u32(), TopicID: r.u32(), CreatedAt: r.u64()}
-	for range r.count("partitions", 8) {
-		t.Partitions = append(t.Partitions, r.u64())
-	}
-	return r.err()
+func (t *TopicIdentity) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TopicIdentity) layout(c *coder) *coder {
+	return c.u32(&t.StreamID, &t.TopicID).u64(&t.CreatedAt).u64s(&t.Partitions, "partitions")
 }

@@ -9,15 +9,13 @@ type GetConsumerGroup struct {
 func (*GetConsumerGroup) Code() Code { return CodeGetConsumerGroup }
 
 // Append encodes the body.
-func (c *GetConsumerGroup) Append(dst []byte) []byte {
-	return c.Group.Append(c.Topic.Append(c.Stream.Append(dst)))
-}
+func (q *GetConsumerGroup) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *GetConsumerGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = GetConsumerGroup{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Group: r.ident("group id")}
-	return r.err()
+func (q *GetConsumerGroup) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *GetConsumerGroup) layout(c *coder) *coder {
+	return c.topicRef(&q.Stream, &q.Topic).ident(&q.Group, "group id")
 }
 
 // GetConsumerGroups requests the groups of a topic (601). Reply: Groups.
@@ -29,14 +27,10 @@ type GetConsumerGroups struct {
 func (*GetConsumerGroups) Code() Code { return CodeGetConsumerGroups }
 
 // Append encodes the body.
-func (c *GetConsumerGroups) Append(dst []byte) []byte { return c.Topic.Append(c.Stream.Append(dst)) }
+func (c *GetConsumerGroups) Append(dst []byte) []byte { return (*GetTopic)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *GetConsumerGroups) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = GetConsumerGroups{Stream: r.ident("stream id"), Topic: r.ident("topic id")}
-	return r.err()
-}
+func (c *GetConsumerGroups) Decode(src []byte) error { return (*GetTopic)(c).Decode(src) }
 
 // DeleteConsumerGroup deletes a group (603). Reply: Empty.
 type DeleteConsumerGroup struct {
@@ -47,16 +41,10 @@ type DeleteConsumerGroup struct {
 func (*DeleteConsumerGroup) Code() Code { return CodeDeleteConsumerGroup }
 
 // Append encodes the body.
-func (c *DeleteConsumerGroup) Append(dst []byte) []byte {
-	return c.Group.Append(c.Topic.Append(c.Stream.Append(dst)))
-}
+func (c *DeleteConsumerGroup) Append(dst []byte) []byte { return (*GetConsumerGroup)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *DeleteConsumerGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = DeleteConsumerGroup{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Group: r.ident("group id")}
-	return r.err()
-}
+func (c *DeleteConsumerGroup) Decode(src []byte) error { return (*GetConsumerGroup)(c).Decode(src) }
 
 // JoinConsumerGroup adds the session to a group (604). Reply: Empty.
 type JoinConsumerGroup struct {
@@ -67,16 +55,10 @@ type JoinConsumerGroup struct {
 func (*JoinConsumerGroup) Code() Code { return CodeJoinConsumerGroup }
 
 // Append encodes the body.
-func (c *JoinConsumerGroup) Append(dst []byte) []byte {
-	return c.Group.Append(c.Topic.Append(c.Stream.Append(dst)))
-}
+func (c *JoinConsumerGroup) Append(dst []byte) []byte { return (*GetConsumerGroup)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *JoinConsumerGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = JoinConsumerGroup{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Group: r.ident("group id")}
-	return r.err()
-}
+func (c *JoinConsumerGroup) Decode(src []byte) error { return (*GetConsumerGroup)(c).Decode(src) }
 
 // LeaveConsumerGroup removes the session from a group (605). Reply: Empty.
 type LeaveConsumerGroup struct {
@@ -87,16 +69,10 @@ type LeaveConsumerGroup struct {
 func (*LeaveConsumerGroup) Code() Code { return CodeLeaveConsumerGroup }
 
 // Append encodes the body.
-func (c *LeaveConsumerGroup) Append(dst []byte) []byte {
-	return c.Group.Append(c.Topic.Append(c.Stream.Append(dst)))
-}
+func (c *LeaveConsumerGroup) Append(dst []byte) []byte { return (*GetConsumerGroup)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *LeaveConsumerGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = LeaveConsumerGroup{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Group: r.ident("group id")}
-	return r.err()
-}
+func (c *LeaveConsumerGroup) Decode(src []byte) error { return (*GetConsumerGroup)(c).Decode(src) }
 
 // SyncConsumerGroup requests the partitions of this member (606). Reply: GroupAssignment, or an empty payload when the session is not a
 // member.
@@ -108,16 +84,10 @@ type SyncConsumerGroup struct {
 func (*SyncConsumerGroup) Code() Code { return CodeSyncConsumerGroup }
 
 // Append encodes the body.
-func (c *SyncConsumerGroup) Append(dst []byte) []byte {
-	return c.Group.Append(c.Topic.Append(c.Stream.Append(dst)))
-}
+func (c *SyncConsumerGroup) Append(dst []byte) []byte { return (*GetConsumerGroup)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *SyncConsumerGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = SyncConsumerGroup{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Group: r.ident("group id")}
-	return r.err()
-}
+func (c *SyncConsumerGroup) Decode(src []byte) error { return (*GetConsumerGroup)(c).Decode(src) }
 
 // CreateConsumerGroup creates a group (602). Reply: GroupDetails without members.
 type CreateConsumerGroup struct {
@@ -129,15 +99,13 @@ type CreateConsumerGroup struct {
 func (*CreateConsumerGroup) Code() Code { return CodeCreateConsumerGroup }
 
 // Append encodes the body.
-func (c *CreateConsumerGroup) Append(dst []byte) []byte {
-	return appendName(c.Topic.Append(c.Stream.Append(dst)), c.Name)
-}
+func (q *CreateConsumerGroup) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *CreateConsumerGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CreateConsumerGroup{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Name: r.name("group name")}
-	return r.err()
+func (q *CreateConsumerGroup) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CreateConsumerGroup) layout(c *coder) *coder {
+	return c.topicRef(&q.Stream, &q.Topic).name(&q.Name, "group name")
 }
 
 // Group is a consumer group entry.
@@ -149,15 +117,10 @@ type Group struct {
 }
 
 // Append encodes the entry.
-func (g *Group) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, g.ID)
-	dst = le.AppendUint32(dst, g.PartitionsCount)
-	dst = le.AppendUint32(dst, g.MembersCount)
-	return appendName(dst, g.Name)
-}
+func (g *Group) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
-func (g *Group) decode(r *reader) {
-	*g = Group{ID: r.u32(), PartitionsCount: r.u32(), MembersCount: r.u32(), Name: r.name("group name")}
+func (g *Group) layout(c *coder) *coder {
+	return c.u32(&g.ID, &g.PartitionsCount, &g.MembersCount).name(&g.Name, "group name")
 }
 
 // Member is a member of a group. Its id is the server's own small number, not
@@ -174,33 +137,18 @@ type GroupDetails struct {
 }
 
 // Append encodes the payload.
-func (g *GroupDetails) Append(dst []byte) []byte {
-	e := g.Group
-	e.MembersCount = uint32(len(g.Members))
-	dst = e.Append(dst)
-	for i := range g.Members {
-		dst = le.AppendUint32(dst, g.Members[i].ID)
-		dst = appendU32s(dst, g.Members[i].Partitions)
-	}
-	return dst
-}
+func (g *GroupDetails) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (g *GroupDetails) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GroupDetails{}
-	g.decode(&r)
-	n := g.MembersCount
-	if r.fail == nil && uint64(n)*8 > uint64(r.left()) {
-		return eof("members", r.off, int(uint64(n)*8), r.left())
-	}
-	if r.fail == nil && n > 0 {
-		g.Members = make([]Member, n)
-		for i := range g.Members {
-			g.Members[i] = Member{ID: r.u32(), Partitions: r.u32s("member partitions")}
-		}
-	}
-	return r.err()
+func (g *GroupDetails) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GroupDetails) layout(c *coder) *coder {
+	head := g.Group
+	head.MembersCount = uint32(len(g.Members))
+	head.layout(c)
+	return c.set(&g.Group, head).counted(&g.Members, head.MembersCount, "members", 8, func(m *Member) {
+		c.u32(&m.ID).u32s(&m.Partitions, "member partitions")
+	})
 }
 
 // Groups is the reply to GetConsumerGroups.
@@ -209,25 +157,13 @@ type Groups struct {
 }
 
 // Append encodes the payload.
-func (g *Groups) Append(dst []byte) []byte {
-	for i := range g.Groups {
-		dst = g.Groups[i].Append(dst)
-	}
-	return dst
-}
+func (g *Groups) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (g *Groups) Decode(src []byte) error {
-	g.Groups = nil
-	for r := (reader{b: src}); r.left() > 0; {
-		var e Group
-		e.decode(&r)
-		if r.fail != nil {
-			return r.fail
-		}
-		g.Groups = append(g.Groups, e)
-	}
-	return nil
+func (g *Groups) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *Groups) layout(c *coder) *coder {
+	return c.untilEnd(&g.Groups, func(e *Group) { e.layout(c) })
 }
 
 // GroupAssignment is the reply to SyncConsumerGroup. A member may own no partition.
@@ -237,33 +173,11 @@ type GroupAssignment struct {
 }
 
 // Append encodes the payload.
-func (g *GroupAssignment) Append(dst []byte) []byte {
-	return appendU32s(le.AppendUint64(dst, g.Generation), g.Partitions)
-}
+func (g *GroupAssignment) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (g *GroupAssignment) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GroupAssignment{Generation: r.u64(), Partitions: r.u32s("assigned partitions")}
-	return r.err()
-}
+func (g *GroupAssignment) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
 
-func appendU32s(dst []byte, v []uint32) []byte {
-	dst = le.AppendUint32(dst, uint32(len(v)))
-	for _, n := range v {
-		dst = le.AppendUint32(dst, n)
-	}
-	return dst
-}
-
-func (r *reader) u32s(what string) []uint32 {
-	n := r.count(what, 4)
-	if n == 0 {
-		return nil
-	}
-	out := make([]uint32, n)
-	for i := range out {
-		out[i] = r.u32()
-	}
-	return out
+func (g *GroupAssignment) layout(c *coder) *coder {
+	return c.u64(&g.Generation).u32s(&g.Partitions, "assigned partitions")
 }

@@ -8,12 +8,8 @@ type KafkaGroupRef struct {
 	Name          string
 }
 
-func (g *KafkaGroupRef) append(dst []byte) []byte {
-	return appendStr32(g.Topic.Append(g.Stream.Append(dst)), g.Name)
-}
-
-func (r *reader) kafkaGroupRef() KafkaGroupRef {
-	return KafkaGroupRef{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Name: r.str32("group name")}
+func (c *coder) kafkaGroupRef(g *KafkaGroupRef) *coder {
+	return c.topicRef(&g.Stream, &g.Topic).str32(&g.Name, "group name")
 }
 
 // GetKafkaGroup requests the state and the members of a Kafka group (9030). Reply: KafkaGroup.
@@ -25,14 +21,12 @@ type GetKafkaGroup struct{ Group KafkaGroupRef }
 func (*GetKafkaGroup) Code() Code { return CodeGetKafkaGroup }
 
 // Append encodes the body.
-func (g *GetKafkaGroup) Append(dst []byte) []byte { return g.Group.append(dst) }
+func (g *GetKafkaGroup) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetKafkaGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	g.Group = r.kafkaGroupRef()
-	return r.err()
-}
+func (g *GetKafkaGroup) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetKafkaGroup) layout(c *coder) *coder { return c.kafkaGroupRef(&g.Group) }
 
 // KafkaGroup is the reply to GetKafkaGroup.
 //
@@ -50,29 +44,15 @@ type KafkaMember struct {
 }
 
 // Append encodes the payload.
-func (g *KafkaGroup) Append(dst []byte) []byte {
-	dst = le.AppendUint32(appendStr32(dst, g.State), uint32(len(g.Members)))
-	for _, m := range g.Members {
-		dst = le.AppendUint32(appendStr32(appendStr32(appendStr32(dst, m.ID), m.ClientID), m.Host), uint32(len(m.Partitions)))
-		for _, p := range m.Partitions {
-			dst = le.AppendUint32(dst, p)
-		}
-	}
-	return dst
-}
+func (g *KafkaGroup) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (g *KafkaGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = KafkaGroup{State: r.str32("group state")}
-	for range r.count("members", 16) {
-		m := KafkaMember{ID: r.str32("member id"), ClientID: r.str32("client id"), Host: r.str32("host")}
-		for range r.count("partitions", 4) {
-			m.Partitions = append(m.Partitions, r.u32())
-		}
-		g.Members = append(g.Members, m)
-	}
-	return r.err()
+func (g *KafkaGroup) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *KafkaGroup) layout(c *coder) *coder {
+	return c.str32(&g.State, "group state").list(&g.Members, "members", 16, func(m *KafkaMember) {
+		c.str32(&m.ID, "member id").str32(&m.ClientID, "client id").str32(&m.Host, "host").u32s(&m.Partitions, "partitions")
+	})
 }
 
 // KafkaOffset is the position of a Kafka group in a partition.
@@ -94,22 +74,13 @@ type SetKafkaOffsets struct {
 func (*SetKafkaOffsets) Code() Code { return CodeSetKafkaOffsets }
 
 // Append encodes the body.
-func (s *SetKafkaOffsets) Append(dst []byte) []byte {
-	dst = le.AppendUint32(s.Group.append(dst), uint32(len(s.Offsets)))
-	for _, o := range s.Offsets {
-		dst = le.AppendUint64(le.AppendUint32(dst, o.PartitionID), o.Next)
-	}
-	return dst
-}
+func (s *SetKafkaOffsets) Append(dst []byte) []byte { return s.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (s *SetKafkaOffsets) Decode(src []byte) error {
-	r := reader{b: src}
-	*s = SetKafkaOffsets{Group: r.kafkaGroupRef()}
-	for range r.count("offsets", 12) {
-		s.Offsets = append(s.Offsets, KafkaOffset{PartitionID: r.u32(), Next: r.u64()})
-	}
-	return r.err()
+func (s *SetKafkaOffsets) Decode(src []byte) error { return s.layout(decoder(s, src)).err() }
+
+func (s *SetKafkaOffsets) layout(c *coder) *coder {
+	return c.kafkaGroupRef(&s.Group).list(&s.Offsets, "offsets", 12, func(o *KafkaOffset) { c.u32(&o.PartitionID).u64(&o.Next) })
 }
 
 // DeleteKafkaGroup deletes the offsets that a Kafka group has in a topic, and the group unless it has others (9032). It fails with

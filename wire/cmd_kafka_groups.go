@@ -1,7 +1,5 @@
 package wire
 
-import "slices"
-
 // The commands in this file address a consumer group of Kafka clients as a whole. They name topics as Kafka clients do.
 
 // UnknownOffset stands for an offset or a lag that does not exist or could not be determined.
@@ -17,14 +15,12 @@ type DescribeKafkaGroups struct{ Name string }
 func (*DescribeKafkaGroups) Code() Code { return CodeDescribeKafkaGroups }
 
 // Append encodes the body.
-func (d *DescribeKafkaGroups) Append(dst []byte) []byte { return appendStr32(dst, d.Name) }
+func (d *DescribeKafkaGroups) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (d *DescribeKafkaGroups) Decode(src []byte) error {
-	r := reader{b: src}
-	d.Name = r.str32("group name")
-	return r.err()
-}
+func (d *DescribeKafkaGroups) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *DescribeKafkaGroups) layout(c *coder) *coder { return c.str32(&d.Name, "group name") }
 
 // KafkaGroups is the reply to DescribeKafkaGroups.
 //
@@ -74,6 +70,10 @@ type KafkaPartitions struct {
 	Partitions []uint32
 }
 
+func (c *coder) kafkaPartitions(topics *[]KafkaPartitions) *coder {
+	return c.list(topics, "topics", 8, func(t *KafkaPartitions) { c.str32(&t.Topic, "topic name").u32s(&t.Partitions, "partitions") })
+}
+
 // KafkaGroupOffset is the position of a Kafka group in a partition.
 //
 //	topic str32, stream u32, topic u32, partition u32, committed i64, start i64, end i64, waiting u64, member id str32
@@ -104,84 +104,47 @@ func (o *KafkaGroupOffset) Lag() int64 {
 }
 
 // Append encodes the payload.
-func (g *KafkaGroups) Append(dst []byte) []byte {
-	dst = appendEach(appendBool(dst, g.Incomplete), g.Groups, func(dst []byte, g KafkaGroupDetails) []byte {
-		dst = le.AppendUint32(appendTexts(dst, g.Name, g.Type, g.State, g.ProtocolType, g.Assignor, g.Coordinator), g.MembersCount)
-		dst = appendEach(appendI64(dst, g.Lag), g.Topics, appendStr32)
-		dst = appendEach(dst, g.Members, func(dst []byte, m KafkaGroupMember) []byte {
-			return appendKafkaPartitions(appendTexts(dst, m.ID, m.Type, m.InstanceID, m.ClientID, m.Host), m.Assignment)
-		})
-		return appendEach(dst, g.Offsets, func(dst []byte, o KafkaGroupOffset) []byte {
-			dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(appendStr32(dst, o.Topic), o.StreamID), o.TopicID), o.PartitionID)
-			return appendStr32(le.AppendUint64(appendI64(appendI64(appendI64(dst, o.Committed), o.Start), o.End), o.Waiting), o.MemberID)
-		})
-	})
-	anyLeft := slices.ContainsFunc(g.Groups, hasLeftOffset)
-	if !anyLeft && !slices.ContainsFunc(g.Groups, hasBlockedOffset) {
-		return dst
-	}
-	for _, group := range g.Groups {
-		for _, o := range group.Offsets {
-			dst = le.AppendUint64(dst, o.Blocked)
-		}
-	}
-	if !anyLeft {
-		return dst
-	}
-	for _, group := range g.Groups {
-		for _, o := range group.Offsets {
-			dst = appendBool(dst, o.Left)
-		}
-	}
-	return dst
-}
-
-func hasLeftOffset(g KafkaGroupDetails) bool {
-	return slices.ContainsFunc(g.Offsets, func(o KafkaGroupOffset) bool { return o.Left })
-}
-
-func hasBlockedOffset(g KafkaGroupDetails) bool {
-	return slices.ContainsFunc(g.Offsets, func(o KafkaGroupOffset) bool { return o.Blocked > 0 })
-}
+func (g *KafkaGroups) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (g *KafkaGroups) Decode(src []byte) error {
-	r := reader{b: src}
-	member := func() KafkaGroupMember {
-		return KafkaGroupMember{
-			r.str32("member id"), r.str32("member type"), r.str32("instance id"), r.str32("client id"), r.str32("host"), r.kafkaPartitions(),
-		}
+func (g *KafkaGroups) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *KafkaGroups) layout(c *coder) *coder {
+	c.bool(&g.Incomplete).list(&g.Groups, "groups", 48, c.kafkaGroupDetails)
+	var anyBlocked, anyLeft bool
+	g.eachOffset(func(o *KafkaGroupOffset) {
+		anyBlocked = anyBlocked || o.Blocked > 0
+		anyLeft = anyLeft || o.Left
+	})
+	if !c.optionalSized(anyBlocked || anyLeft, 8) {
+		return c
 	}
-	offset := func() KafkaGroupOffset {
-		return KafkaGroupOffset{
-			r.str32("topic name"), r.u32(), r.u32(), r.u32(), int64(r.u64()), int64(r.u64()), int64(r.u64()), r.u64(), r.str32("member id"),
-			0, false,
-		}
+	g.eachOffset(func(o *KafkaGroupOffset) { c.u64(&o.Blocked) })
+	if c.optional(anyLeft) {
+		g.eachOffset(func(o *KafkaGroupOffset) { c.bool(&o.Left) })
 	}
-	*g = KafkaGroups{r.bool(), readEach(&r, "groups", 48, func() KafkaGroupDetails {
-		return KafkaGroupDetails{
-			r.str32("group name"), r.str32("group type"), r.str32("group state"), r.str32("protocol type"), r.str32("assignor"),
-			r.str32("node name"), r.u32(),
-			int64(r.u64()), r.texts("topic names"), readEach(&r, "members", 24, member), readEach(&r, "offsets", 52, offset),
-		}
-	})}
-	if r.left() < 8 {
-		return r.err()
-	}
+	return c
+}
+
+func (g *KafkaGroups) eachOffset(visit func(*KafkaGroupOffset)) {
 	for _, group := range g.Groups {
 		for i := range group.Offsets {
-			group.Offsets[i].Blocked = r.u64()
+			visit(&group.Offsets[i])
 		}
 	}
-	if r.left() == 0 {
-		return r.err()
-	}
-	for _, group := range g.Groups {
-		for i := range group.Offsets {
-			group.Offsets[i].Left = r.bool()
-		}
-	}
-	return r.err()
+}
+
+func (c *coder) kafkaGroupDetails(g *KafkaGroupDetails) {
+	c.str32(&g.Name, "group name").str32(&g.Type, "group type").str32(&g.State, "group state").str32(&g.ProtocolType, "protocol type")
+	c.str32(&g.Assignor, "assignor").str32(&g.Coordinator, "node name").u32(&g.MembersCount).u64(&g.Lag).texts(&g.Topics, "topic names")
+	c.list(&g.Members, "members", 24, func(m *KafkaGroupMember) {
+		c.str32(&m.ID, "member id").str32(&m.Type, "member type").str32(&m.InstanceID, "instance id")
+		c.str32(&m.ClientID, "client id").str32(&m.Host, "host").kafkaPartitions(&m.Assignment)
+	})
+	c.list(&g.Offsets, "offsets", 52, func(o *KafkaGroupOffset) {
+		c.str32(&o.Topic, "topic name").u32(&o.StreamID, &o.TopicID, &o.PartitionID)
+		c.u64(&o.Committed, &o.Start, &o.End).u64(&o.Waiting).str32(&o.MemberID, "member id")
+	})
 }
 
 // SeekTarget says where SeekKafkaGroup moves a group.
@@ -222,23 +185,22 @@ type KafkaPosition struct {
 	Offset      int64
 }
 
+func (c *coder) kafkaPosition(p *KafkaPosition) *coder {
+	return c.str32(&p.Topic, "topic name").u32(&p.PartitionID).u64(&p.Offset)
+}
+
 // Code is CodeSeekKafkaGroup.
 func (*SeekKafkaGroup) Code() Code { return CodeSeekKafkaGroup }
 
 // Append encodes the body.
-func (s *SeekKafkaGroup) Append(dst []byte) []byte {
-	dst = appendI64(append(appendBool(appendStr32(dst, s.Name), s.DryRun), byte(s.To)), s.Value)
-	return appendEach(appendKafkaPartitions(appendStr32(dst, s.Source), s.Topics), s.Offsets, appendKafkaPosition)
-}
+func (s *SeekKafkaGroup) Append(dst []byte) []byte { return s.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (s *SeekKafkaGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*s = SeekKafkaGroup{
-		r.str32("group name"), r.bool(), SeekTarget(r.u8()), int64(r.u64()), r.str32("source group"), r.kafkaPartitions(),
-		readEach(&r, "offsets", 16, r.kafkaPosition),
-	}
-	return r.err()
+func (s *SeekKafkaGroup) Decode(src []byte) error { return s.layout(decoder(s, src)).err() }
+
+func (s *SeekKafkaGroup) layout(c *coder) *coder {
+	c.str32(&s.Name, "group name").bool(&s.DryRun).u8(&s.To).u64(&s.Value).str32(&s.Source, "source group").kafkaPartitions(&s.Topics)
+	return c.list(&s.Offsets, "offsets", 16, func(p *KafkaPosition) { c.kafkaPosition(p) })
 }
 
 // RemoveKafkaGroup deletes a Kafka group without members, or only some of its offsets (9039). Reply: KafkaGroupChange.
@@ -255,15 +217,13 @@ type RemoveKafkaGroup struct {
 func (*RemoveKafkaGroup) Code() Code { return CodeRemoveKafkaGroup }
 
 // Append encodes the body.
-func (d *RemoveKafkaGroup) Append(dst []byte) []byte {
-	return appendKafkaPartitions(appendBool(appendStr32(dst, d.Name), d.OffsetsOnly), d.Topics)
-}
+func (d *RemoveKafkaGroup) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (d *RemoveKafkaGroup) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = RemoveKafkaGroup{r.str32("group name"), r.bool(), r.kafkaPartitions()}
-	return r.err()
+func (d *RemoveKafkaGroup) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *RemoveKafkaGroup) layout(c *coder) *coder {
+	return c.str32(&d.Name, "group name").bool(&d.OffsetsOnly).kafkaPartitions(&d.Topics)
 }
 
 // KafkaGroupChange is the reply to SeekKafkaGroup and RemoveKafkaGroup.
@@ -286,78 +246,21 @@ type KafkaOffsetChange struct {
 }
 
 // Err returns a [*Refusal] if the request was refused.
-func (c *KafkaGroupChange) Err() error {
-	if c.Status == 0 {
+func (p *KafkaGroupChange) Err() error {
+	if p.Status == 0 {
 		return nil
 	}
-	return &Refusal{Code: c.Status, Reason: c.Reason}
+	return &Refusal{Code: p.Status, Reason: p.Reason}
 }
 
 // Append encodes the payload.
-func (c *KafkaGroupChange) Append(dst []byte) []byte {
-	dst = le.AppendUint32(appendStr32(le.AppendUint32(dst, uint32(c.Status)), c.Reason), c.MembersCount)
-	return appendEach(dst, c.Offsets, func(dst []byte, o KafkaOffsetChange) []byte {
-		return appendBool(appendI64(appendKafkaPosition(dst, o.KafkaPosition), o.Previous), o.Clamped)
-	})
-}
+func (p *KafkaGroupChange) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *KafkaGroupChange) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = KafkaGroupChange{ErrorCode(r.u32()), r.str32("reason"), r.u32(), readEach(&r, "offsets", 25, func() KafkaOffsetChange {
-		return KafkaOffsetChange{r.kafkaPosition(), int64(r.u64()), r.bool()}
-	})}
-	return r.err()
-}
+func (p *KafkaGroupChange) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
 
-func appendKafkaPosition(dst []byte, p KafkaPosition) []byte {
-	return appendI64(le.AppendUint32(appendStr32(dst, p.Topic), p.PartitionID), p.Offset)
-}
-
-func (r *reader) kafkaPosition() KafkaPosition {
-	return KafkaPosition{r.str32("topic name"), r.u32(), int64(r.u64())}
-}
-
-func appendKafkaPartitions(dst []byte, topics []KafkaPartitions) []byte {
-	return appendEach(dst, topics, func(dst []byte, t KafkaPartitions) []byte {
-		return appendEach(appendStr32(dst, t.Topic), t.Partitions, le.AppendUint32)
+func (p *KafkaGroupChange) layout(c *coder) *coder {
+	return c.u32(&p.Status).str32(&p.Reason, "reason").u32(&p.MembersCount).list(&p.Offsets, "offsets", 25, func(o *KafkaOffsetChange) {
+		c.kafkaPosition(&o.KafkaPosition).u64(&o.Previous).bool(&o.Clamped)
 	})
-}
-
-func (r *reader) kafkaPartitions() []KafkaPartitions {
-	return readEach(r, "topics", 8, func() KafkaPartitions {
-		return KafkaPartitions{r.str32("topic name"), readEach(r, "partitions", 4, r.u32)}
-	})
-}
-
-func appendI64(dst []byte, v int64) []byte { return le.AppendUint64(dst, uint64(v)) }
-
-// appendTexts appends each text as a str32, without a count.
-func appendTexts(dst []byte, texts ...string) []byte {
-	for _, s := range texts {
-		dst = appendStr32(dst, s)
-	}
-	return dst
-}
-
-// texts reads a count u32 and that many str32.
-func (r *reader) texts(what string) []string {
-	return readEach(r, what, 4, func() string { return r.str32(what) })
-}
-
-// appendEach appends a count u32 and the elements.
-func appendEach[T any](dst []byte, list []T, element func([]byte, T) []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(list)))
-	for _, v := range list {
-		dst = element(dst, v)
-	}
-	return dst
-}
-
-// readEach reads what appendEach wrote. An element takes at least size bytes.
-func readEach[T any](r *reader, what string, size int, element func() T) (list []T) {
-	for range r.count(what, size) {
-		list = append(list, element())
-	}
-	return list
 }

@@ -30,47 +30,32 @@ type GetKafkaTopics struct {
 func (*GetKafkaTopics) Code() Code { return CodeGetKafkaTopics }
 
 // Append encodes the body.
-func (g *GetKafkaTopics) Append(dst []byte) []byte {
-	dst = appendBools(append(dst, uint8(g.Select)), g.Configs, g.Partitions)
-	switch g.Select {
-	case SelectByKafkaName:
-		return appendStr32(dst, g.Name)
-	case SelectByStream:
-		return g.Topic.Append(g.Stream.Append(dst))
-	}
-	return dst
-}
+func (g *GetKafkaTopics) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetKafkaTopics) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GetKafkaTopics{Select: TopicSelector(r.u8()), Configs: r.bool(), Partitions: r.bool()}
+func (g *GetKafkaTopics) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetKafkaTopics) layout(c *coder) *coder {
+	c.u8(&g.Select).bool(&g.Configs, &g.Partitions).inRange(&g.Select, "topic selector", SelectAllTopics, SelectByStream, 0)
 	switch g.Select {
-	case SelectAllTopics:
 	case SelectByKafkaName:
-		g.Name = r.str32("topic name")
+		c.str32(&g.Name, "topic name")
 	case SelectByStream:
-		g.Stream, g.Topic = r.ident("stream id"), r.ident("topic id")
-	default:
-		r.unknown("topic selector", 0, uint8(g.Select))
+		c.topicRef(&g.Stream, &g.Topic)
 	}
-	return r.err()
+	return c
 }
 
 // KafkaTopics is the reply to GetKafkaTopics: records of KafkaTopic, sorted by name.
 type KafkaTopics struct{ Topics []KafkaTopic }
 
 // Append encodes the payload.
-func (k *KafkaTopics) Append(dst []byte) []byte {
-	return appendRecords(dst, k.Topics, appendKafkaTopic)
-}
+func (k *KafkaTopics) Append(dst []byte) []byte { return k.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (k *KafkaTopics) Decode(src []byte) error {
-	r := reader{b: src}
-	k.Topics = readRecords(&r, "topics", readKafkaTopic)
-	return r.err()
-}
+func (k *KafkaTopics) Decode(src []byte) error { return k.layout(decoder(k, src)).err() }
+
+func (k *KafkaTopics) layout(c *coder) *coder { return c.records(&k.Topics, "topics", c.kafkaTopic) }
 
 // KafkaTopic is a topic as Kafka's clients see it.
 //
@@ -122,48 +107,21 @@ type KafkaPartition struct {
 	FileBytes uint64
 }
 
-func appendKafkaTopic(dst []byte, t *KafkaTopic) []byte {
-	dst = appendStr32(le.AppendUint32(appendStr32(dst, t.Name), t.StreamID), t.Stream)
-	dst = appendStr32(le.AppendUint32(dst, t.TopicID), t.Topic)
-	dst = appendStr32(le.AppendUint32(le.AppendUint32(dst, t.PartitionsCount), t.ReplicationFactor), t.ID)
-	dst = appendRecords(dst, t.Configs, func(dst []byte, c *KafkaConfig) []byte {
-		dst = appendBools(appendStr32(appendStr32(appendStr32(dst, c.Name), c.Value), c.Default), c.Explicit, c.Effective)
-		return appendStr32(appendStr32(dst, c.Type), c.Description)
+func (c *coder) kafkaTopic(t *KafkaTopic) {
+	c.str32(&t.Name, "Kafka name").u32(&t.StreamID).str32(&t.Stream, "stream name").u32(&t.TopicID).str32(&t.Topic, "topic name")
+	c.u32(&t.PartitionsCount, &t.ReplicationFactor).str32(&t.ID, "topic id")
+	c.records(&t.Configs, "configs", func(e *KafkaConfig) {
+		c.str32(&e.Name, "config name").str32(&e.Value, "config value").str32(&e.Default, "config default")
+		c.bool(&e.Explicit, &e.Effective).str32(&e.Type, "config type").str32(&e.Description, "config description")
 	})
-	dst = appendRecords(dst, t.Partitions, func(dst []byte, p *KafkaPartition) []byte {
-		dst = le.AppendUint32(le.AppendUint32(dst, p.ID), p.Leader)
-		dst = appendBool(appendU32s(appendU32s(appendU32s(dst, p.Replicas), p.InSync), p.Offline), p.Known)
-		dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, p.Start), p.End), p.Bytes)
-		if p.FileBytes > 0 {
-			dst = le.AppendUint64(dst, p.FileBytes)
+	c.records(&t.Partitions, "partitions", func(p *KafkaPartition) {
+		c.u32(&p.ID, &p.Leader).u32s(&p.Replicas, "replicas").u32s(&p.InSync, "in-sync replicas").u32s(&p.Offline, "offline replicas")
+		c.bool(&p.Known).u64(&p.Start, &p.End, &p.Bytes)
+		if c.optional(p.FileBytes > 0) {
+			c.u64(&p.FileBytes)
 		}
-		return dst
 	})
-	return appendTexts(dst, t.Mirror, string(t.MirrorState))
-}
-
-func readKafkaTopic(r *reader) KafkaTopic {
-	return KafkaTopic{
-		Name: r.str32("Kafka name"), StreamID: r.u32(), Stream: r.str32("stream name"), TopicID: r.u32(), Topic: r.str32("topic name"),
-		PartitionsCount: r.u32(), ReplicationFactor: r.u32(), ID: r.str32("topic id"),
-		Configs: readRecords(r, "configs", func(r *reader) KafkaConfig {
-			return KafkaConfig{
-				Name: r.str32("config name"), Value: r.str32("config value"), Default: r.str32("config default"),
-				Explicit: r.bool(), Effective: r.bool(), Type: r.str32("config type"), Description: r.str32("config description"),
-			}
-		}),
-		Partitions: readRecords(r, "partitions", func(r *reader) KafkaPartition {
-			p := KafkaPartition{
-				ID: r.u32(), Leader: r.u32(), Replicas: r.u32s("replicas"), InSync: r.u32s("in-sync replicas"), Offline: r.u32s("offline replicas"),
-				Known: r.bool(), Start: r.u64(), End: r.u64(), Bytes: r.u64(),
-			}
-			if r.left() > 0 {
-				p.FileBytes = r.u64()
-			}
-			return p
-		}),
-		Mirror: r.str32("mirror name"), MirrorState: MirrorState(r.str32("mirror state")),
-	}
+	c.str32(&t.Mirror, "mirror name").str32(&t.MirrorState, "mirror state")
 }
 
 // ConfigOp is an operation on a topic config, numbered as in Kafka's protocol.
@@ -203,26 +161,19 @@ type ConfigureKafkaTopic struct {
 func (*ConfigureKafkaTopic) Code() Code { return CodeConfigureKafkaTopic }
 
 // Append encodes the body.
-func (c *ConfigureKafkaTopic) Append(dst []byte) []byte {
-	dst = appendBools(appendStr32(dst, c.Name), c.Create, c.DryRun)
-	dst = le.AppendUint32(le.AppendUint32(dst, c.PartitionsCount), c.ReplicationFactor)
-	dst = appendRecords(dst, c.Configs, func(dst []byte, c *ConfigChange) []byte {
-		return appendStr32(appendStr32(append(dst, uint8(c.Op)), c.Name), c.Value)
-	})
-	return appendPreview(appendSized(dst, c.Options.Append), c.Preview)
-}
+func (q *ConfigureKafkaTopic) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *ConfigureKafkaTopic) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = ConfigureKafkaTopic{
-		Name: r.str32("topic name"), Create: r.bool(), DryRun: r.bool(), PartitionsCount: r.u32(), ReplicationFactor: r.u32(),
-		Configs: readRecords(&r, "configs", func(r *reader) ConfigChange {
-			return ConfigChange{Op: ConfigOp(r.u8()), Name: r.str32("config name"), Value: r.str32("config value")}
-		}),
-		Options: r.options32(), Preview: readPreview(&r),
+func (q *ConfigureKafkaTopic) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ConfigureKafkaTopic) layout(c *coder) *coder {
+	c.str32(&q.Name, "topic name").bool(&q.Create, &q.DryRun).u32(&q.PartitionsCount, &q.ReplicationFactor)
+	c.records(&q.Configs, "configs", func(e *ConfigChange) { c.u8(&e.Op).str32(&e.Name, "config name").str32(&e.Value, "config value") })
+	c.options32(&q.Options)
+	if c.trailing(&q.Preview) {
+		c.bool(&q.Preview.Mirror).str32(&q.Preview.Queue, "queue name")
 	}
-	return r.err()
+	return c
 }
 
 // Refusal is an error with a reason for users. Its Code is 0 in a reply that reports success.
@@ -247,13 +198,7 @@ func (r *Refusal) Err() error {
 	return r
 }
 
-func (r *Refusal) append(dst []byte) []byte {
-	return appendStr32(le.AppendUint32(dst, uint32(r.Code)), r.Reason)
-}
-
-func (r *reader) refusal() Refusal {
-	return Refusal{Code: ErrorCode(r.u32()), Reason: r.str32("reason")}
-}
+func (c *coder) refusal(r *Refusal) *coder { return c.u32(&r.Code).str32(&r.Reason, "reason") }
 
 // KafkaTopicChange is the reply to ConfigureKafkaTopic.
 //
@@ -265,16 +210,18 @@ type KafkaTopicChange struct {
 }
 
 // Append encodes the payload.
-func (c *KafkaTopicChange) Append(dst []byte) []byte {
-	return appendDeletion(appendKafkaTopic(c.Refusal.append(dst), &c.Topic), c.Topic.Deletion)
-}
+func (p *KafkaTopicChange) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *KafkaTopicChange) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = KafkaTopicChange{Refusal: r.refusal(), Topic: readKafkaTopic(&r)}
-	c.Topic.Deletion = readDeletion(&r)
-	return r.err()
+func (p *KafkaTopicChange) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *KafkaTopicChange) layout(c *coder) *coder {
+	c.refusal(&p.Refusal).kafkaTopic(&p.Topic)
+	if c.trailing(&p.Topic.Deletion) {
+		d := p.Topic.Deletion
+		c.u64(&d.Stored, &d.Records, &d.Bytes, &d.Later).u32(&d.Emptied, &d.Unknown).bool(&d.Compacts)
+	}
+	return c
 }
 
 // EndOffset stands for the end of a partition in DeleteRecords.
@@ -293,15 +240,13 @@ type DeleteRecords struct {
 func (*DeleteRecords) Code() Code { return CodeDeleteRecords }
 
 // Append encodes the body.
-func (d *DeleteRecords) Append(dst []byte) []byte {
-	return le.AppendUint64(le.AppendUint32(appendStr32(dst, d.Name), d.Partition), d.Before)
-}
+func (d *DeleteRecords) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (d *DeleteRecords) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = DeleteRecords{Name: r.str32("topic name"), Partition: r.u32(), Before: r.u64()}
-	return r.err()
+func (d *DeleteRecords) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *DeleteRecords) layout(c *coder) *coder {
+	return c.str32(&d.Name, "topic name").u32(&d.Partition).u64(&d.Before)
 }
 
 // DeletedRecords is the reply to DeleteRecords.
@@ -313,13 +258,9 @@ type DeletedRecords struct {
 }
 
 // Append encodes the payload.
-func (d *DeletedRecords) Append(dst []byte) []byte {
-	return le.AppendUint64(d.Refusal.append(dst), d.Start)
-}
+func (d *DeletedRecords) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (d *DeletedRecords) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = DeletedRecords{Refusal: r.refusal(), Start: r.u64()}
-	return r.err()
-}
+func (d *DeletedRecords) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *DeletedRecords) layout(c *coder) *coder { return c.refusal(&d.Refusal).u64(&d.Start) }

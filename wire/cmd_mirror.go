@@ -25,14 +25,12 @@ type GetMirrors struct{ Name string }
 func (*GetMirrors) Code() Code { return CodeGetMirrors }
 
 // Append encodes the body.
-func (g *GetMirrors) Append(dst []byte) []byte { return appendStr32(dst, g.Name) }
+func (g *GetMirrors) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetMirrors) Decode(src []byte) error {
-	r := reader{b: src}
-	g.Name = r.str32("mirror name")
-	return r.err()
-}
+func (g *GetMirrors) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetMirrors) layout(c *coder) *coder { return c.str32(&g.Name, "mirror name") }
 
 // PutMirror creates a mirror, or replaces the settings of an existing one (9071). Reply: Mirrors, with an empty list.
 //
@@ -46,16 +44,12 @@ type PutMirror struct {
 func (*PutMirror) Code() Code { return CodePutMirror }
 
 // Append encodes the body.
-func (p *PutMirror) Append(dst []byte) []byte {
-	return appendMirrorSettings(appendBool(dst, p.Create), &p.Settings)
-}
+func (p *PutMirror) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (p *PutMirror) Decode(src []byte) error {
-	r := reader{b: src}
-	*p = PutMirror{r.bool(), readMirrorSettings(&r)}
-	return r.err()
-}
+func (p *PutMirror) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *PutMirror) layout(c *coder) *coder { return c.bool(&p.Create).mirrorSettings(&p.Settings) }
 
 // MirrorAction says what ControlMirror does.
 type MirrorAction string
@@ -89,20 +83,14 @@ type ControlMirror struct {
 func (*ControlMirror) Code() Code { return CodeControlMirror }
 
 // Append encodes the body.
-func (c *ControlMirror) Append(dst []byte) []byte {
-	dst = appendBools(appendEach(appendTexts(dst, c.Name, string(c.Action)), c.Topics, appendStr32), c.AcceptGaps, c.DenyWrites)
-	if c.Force {
-		dst = appendBool(dst, true)
-	}
-	return dst
-}
+func (q *ControlMirror) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *ControlMirror) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = ControlMirror{r.str32("mirror name"), MirrorAction(r.str32("action")), r.texts("topics"), r.bool(), r.bool(), false}
-	c.Force = r.left() > 0 && r.bool()
-	return r.err()
+func (q *ControlMirror) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ControlMirror) layout(c *coder) *coder {
+	c.str32(&q.Name, "mirror name").str32(&q.Action, "action").texts(&q.Topics, "topics")
+	return c.bool(&q.AcceptGaps, &q.DenyWrites).trailingBool(&q.Force)
 }
 
 // Mirrors is the reply to GetMirrors, PutMirror and ControlMirror.
@@ -114,15 +102,13 @@ type Mirrors struct {
 }
 
 // Append encodes the payload.
-func (m *Mirrors) Append(dst []byte) []byte {
-	return appendRecords(m.Refusal.append(dst), m.Mirrors, appendMirrorStatus)
-}
+func (m *Mirrors) Append(dst []byte) []byte { return m.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (m *Mirrors) Decode(src []byte) error {
-	r := reader{b: src}
-	*m = Mirrors{r.refusal(), readRecords(&r, "mirrors", readMirrorStatus)}
-	return r.err()
+func (m *Mirrors) Decode(src []byte) error { return m.layout(decoder(m, src)).err() }
+
+func (m *Mirrors) layout(c *coder) *coder {
+	return c.refusal(&m.Refusal).records(&m.Mirrors, "mirrors", c.mirrorStatus)
 }
 
 // VerifyMirror compares a bounded range of a partition's records with the source (9073). It also needs permission to poll the topic.
@@ -139,15 +125,13 @@ type VerifyMirror struct {
 func (*VerifyMirror) Code() Code { return CodeVerifyMirror }
 
 // Append encodes the body.
-func (v *VerifyMirror) Append(dst []byte) []byte {
-	return le.AppendUint64(le.AppendUint32(appendTexts(dst, v.Name, v.Topic), v.Partition), v.From)
-}
+func (v *VerifyMirror) Append(dst []byte) []byte { return v.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (v *VerifyMirror) Decode(src []byte) error {
-	r := reader{b: src}
-	*v = VerifyMirror{r.str32("mirror name"), r.str32("topic name"), r.u32(), r.u64()}
-	return r.err()
+func (v *VerifyMirror) Decode(src []byte) error { return v.layout(decoder(v, src)).err() }
+
+func (v *VerifyMirror) layout(c *coder) *coder {
+	return c.str32(&v.Name, "mirror name").str32(&v.Topic, "topic name").u32(&v.Partition).u64(&v.From)
 }
 
 // VerifiedMirror is the reply to VerifyMirror.
@@ -159,17 +143,11 @@ type VerifiedMirror struct {
 }
 
 // Append encodes the payload.
-func (v *VerifiedMirror) Append(dst []byte) []byte {
-	dst = v.Refusal.append(dst)
-	for _, n := range []uint64{v.From, v.Next, v.End, v.Records, v.Compacted} {
-		dst = le.AppendUint64(dst, n)
-	}
-	return appendStr32(dst, v.Difference)
-}
+func (v *VerifiedMirror) Append(dst []byte) []byte { return v.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (v *VerifiedMirror) Decode(src []byte) error {
-	r := reader{b: src}
-	*v = VerifiedMirror{r.refusal(), MirrorVerification{r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.str32("difference")}}
-	return r.err()
+func (v *VerifiedMirror) Decode(src []byte) error { return v.layout(decoder(v, src)).err() }
+
+func (v *VerifiedMirror) layout(c *coder) *coder {
+	return c.refusal(&v.Refusal).u64(&v.From, &v.Next, &v.End, &v.Records, &v.Compacted).str32(&v.Difference, "difference")
 }

@@ -31,15 +31,13 @@ type CreatePartitions struct {
 func (*CreatePartitions) Code() Code { return CodeCreatePartitions }
 
 // Append encodes the body.
-func (c *CreatePartitions) Append(dst []byte) []byte {
-	return le.AppendUint32(c.Topic.Append(c.Stream.Append(dst)), c.PartitionsCount)
-}
+func (q *CreatePartitions) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *CreatePartitions) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CreatePartitions{Stream: r.ident("stream id"), Topic: r.ident("topic id"), PartitionsCount: r.u32()}
-	return r.err()
+func (q *CreatePartitions) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CreatePartitions) layout(c *coder) *coder {
+	return c.topicRef(&q.Stream, &q.Topic).u32(&q.PartitionsCount)
 }
 
 // DeletePartitions deletes the partitions with the highest ids (403). Reply: Empty.
@@ -52,16 +50,10 @@ type DeletePartitions struct {
 func (*DeletePartitions) Code() Code { return CodeDeletePartitions }
 
 // Append encodes the body.
-func (c *DeletePartitions) Append(dst []byte) []byte {
-	return le.AppendUint32(c.Topic.Append(c.Stream.Append(dst)), c.PartitionsCount)
-}
+func (c *DeletePartitions) Append(dst []byte) []byte { return (*CreatePartitions)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *DeletePartitions) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = DeletePartitions{Stream: r.ident("stream id"), Topic: r.ident("topic id"), PartitionsCount: r.u32()}
-	return r.err()
-}
+func (c *DeletePartitions) Decode(src []byte) error { return (*CreatePartitions)(c).Decode(src) }
 
 // DeleteSegments deletes the oldest sealed segments of a partition (503). Reply: Empty; the reply of a Whippet server carries
 // OpTruncatePartition.
@@ -75,14 +67,11 @@ type DeleteSegments struct {
 func (*DeleteSegments) Code() Code { return CodeDeleteSegments }
 
 // Append encodes the body.
-func (c *DeleteSegments) Append(dst []byte) []byte {
-	dst = le.AppendUint32(c.Topic.Append(c.Stream.Append(dst)), c.PartitionID)
-	return le.AppendUint32(dst, c.SegmentsCount)
-}
+func (q *DeleteSegments) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *DeleteSegments) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = DeleteSegments{Stream: r.ident("stream id"), Topic: r.ident("topic id"), PartitionID: r.u32(), SegmentsCount: r.u32()}
-	return r.err()
+func (q *DeleteSegments) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *DeleteSegments) layout(c *coder) *coder {
+	return c.topicRef(&q.Stream, &q.Topic).u32(&q.PartitionID, &q.SegmentsCount)
 }

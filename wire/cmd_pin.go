@@ -43,15 +43,13 @@ type GetPin struct{ Object }
 func (*GetPin) Code() Code { return CodeGetPin }
 
 // Append encodes the body.
-func (q *GetPin) Append(dst []byte) []byte {
-	return q.Name.Append(q.Topic.Append(q.Stream.Append(appendStr32(dst, string(q.Kind)))))
-}
+func (q *GetPin) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *GetPin) Decode(src []byte) error {
-	r := reader{b: src}
-	q.Object = Object{ObjectKind(r.str32("kind")), r.ident("stream"), r.ident("topic"), r.ident("name")}
-	return r.err()
+func (q *GetPin) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *GetPin) layout(c *coder) *coder {
+	return c.str32(&q.Kind, "kind").ident(&q.Stream, "stream").ident(&q.Topic, "topic").ident(&q.Name, "name")
 }
 
 // Pins make a request conditional. Ids and names are reused, and a pin holds only while an [Object] refers to the same incarnation as when

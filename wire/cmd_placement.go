@@ -52,37 +52,25 @@ type Placement struct {
 }
 
 // Append encodes the payload.
-func (p *Placement) Append(dst []byte) []byte {
-	dst = appendRecords(dst, p.Nodes, func(dst []byte, n *NodePlacement) []byte {
-		dst = appendStr32(appendStr32(appendStr32(dst, n.Name), n.Zone), n.State)
-		return appendStr32(le.AppendUint32(appendBool(dst, n.Reachable), n.Replicas), n.Obstacle)
-	})
-	dst = appendRecords(dst, p.Moves, func(dst []byte, m *Move) []byte {
-		dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(appendStr32(dst, m.Kind), m.StreamID), m.TopicID), m.Partition)
-		dst = appendNodeNames(appendNodeNames(appendStr32(appendStr32(dst, m.Stream), m.Topic), m.From), m.To)
-		return appendBool(le.AppendUint64(appendStr32(dst, m.Step), m.BytesLeft), m.Stalled)
-	})
-	return le.AppendUint32(dst, p.UnderReplicated)
-}
+func (p *Placement) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (p *Placement) Decode(src []byte) error {
-	r := reader{b: src}
-	p.Nodes = readRecords(&r, "nodes", func(r *reader) NodePlacement {
-		return NodePlacement{
-			Name: r.str32("node name"), Zone: r.str32("zone"), State: r.str32("state"), Reachable: r.bool(), Replicas: r.u32(),
-			Obstacle: r.str32("obstacle"),
-		}
+func (p *Placement) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *Placement) layout(c *coder) *coder {
+	c.records(&p.Nodes, "nodes", func(n *NodePlacement) {
+		c.str32(&n.Name, "node name").str32(&n.Zone, "zone").str32(&n.State, "state")
+		c.bool(&n.Reachable).u32(&n.Replicas).str32(&n.Obstacle, "obstacle")
 	})
-	p.Moves = readRecords(&r, "moves", func(r *reader) Move {
-		return Move{
-			Kind: r.str32("kind"), StreamID: r.u32(), TopicID: r.u32(), Partition: r.u32(),
-			Stream: r.str32("stream name"), Topic: r.str32("topic name"), From: readNodeNames(r), To: readNodeNames(r),
-			Step: r.str32("step"), BytesLeft: r.u64(), Stalled: r.bool(),
-		}
+	c.records(&p.Moves, "moves", func(m *Move) {
+		c.str32(&m.Kind, "kind").u32(&m.StreamID, &m.TopicID, &m.Partition).str32(&m.Stream, "stream name").str32(&m.Topic, "topic name")
+		c.nodeNames(&m.From).nodeNames(&m.To).str32(&m.Step, "step").u64(&m.BytesLeft).bool(&m.Stalled)
 	})
-	p.UnderReplicated = r.u32()
-	return r.err()
+	return c.u32(&p.UnderReplicated)
+}
+
+func (c *coder) nodeNames(names *[]string) *coder {
+	return c.list(names, "node names", 4, func(name *string) { c.str32(name, "node name") })
 }
 
 // GetTopicPlacement asks which nodes hold the partitions of a topic (9017). Reply: TopicPlacement.
@@ -118,20 +106,15 @@ type TopicPlacement struct {
 }
 
 // Append encodes the payload.
-func (t *TopicPlacement) Append(dst []byte) []byte {
-	return appendRecords(le.AppendUint32(dst, t.ReplicationFactor), t.Partitions, func(dst []byte, p *PartitionPlacement) []byte {
-		return appendNodeNames(appendNodeNames(appendNodeNames(le.AppendUint32(dst, p.ID), p.Replicas), p.Adding), p.Removing)
-	})
-}
+func (t *TopicPlacement) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TopicPlacement) Decode(src []byte) error {
-	r := reader{b: src}
-	t.ReplicationFactor = r.u32()
-	t.Partitions = readRecords(&r, "partitions", func(r *reader) PartitionPlacement {
-		return PartitionPlacement{ID: r.u32(), Replicas: readNodeNames(r), Adding: readNodeNames(r), Removing: readNodeNames(r)}
+func (t *TopicPlacement) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TopicPlacement) layout(c *coder) *coder {
+	return c.u32(&t.ReplicationFactor).records(&t.Partitions, "partitions", func(p *PartitionPlacement) {
+		c.u32(&p.ID).nodeNames(&p.Replicas).nodeNames(&p.Adding).nodeNames(&p.Removing)
 	})
-	return r.err()
 }
 
 // MoveReplica starts to move a partition's replica from one node to another, or cancels the partition's move (9018). Reply:
@@ -149,19 +132,13 @@ type MoveReplica struct {
 func (*MoveReplica) Code() Code { return CodeMoveReplica }
 
 // Append encodes the body.
-func (m *MoveReplica) Append(dst []byte) []byte {
-	dst = le.AppendUint32(m.Topic.Append(m.Stream.Append(dst)), m.Partition)
-	return appendBool(appendStr32(appendStr32(dst, m.From), m.To), m.Cancel)
-}
+func (m *MoveReplica) Append(dst []byte) []byte { return m.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (m *MoveReplica) Decode(src []byte) error {
-	r := reader{b: src}
-	*m = MoveReplica{
-		Stream: r.ident("stream id"), Topic: r.ident("topic id"), Partition: r.u32(),
-		From: r.str32("source node"), To: r.str32("destination node"), Cancel: r.bool(),
-	}
-	return r.err()
+func (m *MoveReplica) Decode(src []byte) error { return m.layout(decoder(m, src)).err() }
+
+func (m *MoveReplica) layout(c *coder) *coder {
+	return c.topicRef(&m.Stream, &m.Topic).u32(&m.Partition).str32(&m.From, "source node").str32(&m.To, "destination node").bool(&m.Cancel)
 }
 
 // RemoveNode starts to drain a node, which leaves the cluster when it holds no more replicas (9019). Reply: PlacementChange.
@@ -181,15 +158,13 @@ type RemoveNode struct {
 func (*RemoveNode) Code() Code { return CodeRemoveNode }
 
 // Append encodes the body.
-func (n *RemoveNode) Append(dst []byte) []byte {
-	return appendBool(appendBool(appendBool(appendStr32(dst, n.Name), n.Dead), n.Discard), n.Undo)
-}
+func (n *RemoveNode) Append(dst []byte) []byte { return n.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (n *RemoveNode) Decode(src []byte) error {
-	r := reader{b: src}
-	*n = RemoveNode{Name: r.str32("node name"), Dead: r.bool(), Discard: r.bool(), Undo: r.bool()}
-	return r.err()
+func (n *RemoveNode) Decode(src []byte) error { return n.layout(decoder(n, src)).err() }
+
+func (n *RemoveNode) layout(c *coder) *coder {
+	return c.str32(&n.Name, "node name").bool(&n.Dead, &n.Discard, &n.Undo)
 }
 
 // DiscardPartition replaces a partition that has lost its replicas by an empty one, and so deletes its messages and offsets (9020). Reply:
@@ -207,19 +182,13 @@ type DiscardPartition struct {
 func (*DiscardPartition) Code() Code { return CodeDiscardPartition }
 
 // Append encodes the body.
-func (d *DiscardPartition) Append(dst []byte) []byte {
-	if dst = le.AppendUint32(d.Topic.Append(d.Stream.Append(dst)), d.Partition); d.Force {
-		dst = appendBool(dst, true)
-	}
-	return dst
-}
+func (d *DiscardPartition) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (d *DiscardPartition) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = DiscardPartition{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Partition: r.u32()}
-	d.Force = r.left() > 0 && r.bool()
-	return r.err()
+func (d *DiscardPartition) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *DiscardPartition) layout(c *coder) *coder {
+	return c.topicRef(&d.Stream, &d.Topic).u32(&d.Partition).trailingBool(&d.Force)
 }
 
 // PlacementChange is the reply to MoveReplica, RemoveNode and DiscardPartition.
@@ -230,49 +199,9 @@ type PlacementChange struct {
 }
 
 // Append encodes the payload.
-func (c *PlacementChange) Append(dst []byte) []byte { return appendStr32(dst, c.Refusal) }
+func (p *PlacementChange) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *PlacementChange) Decode(src []byte) error {
-	r := reader{b: src}
-	c.Refusal = r.str32("refusal")
-	return r.err()
-}
+func (p *PlacementChange) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
 
-func appendRecords[T any](dst []byte, records []T, encode func([]byte, *T) []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(records)))
-	for i := range records {
-		dst = appendSized(dst, func(dst []byte) []byte { return encode(dst, &records[i]) })
-	}
-	return dst
-}
-
-// readRecords skips the bytes of each record that decode does not read.
-func readRecords[T any](r *reader, what string, decode func(*reader) T) (records []T) {
-	for range r.count(what, 4) {
-		size := len(r.bytes32(what))
-		record := reader{b: r.b[:r.off], off: r.off - size, fail: r.fail}
-		records = append(records, decode(&record))
-		if record.fail != nil {
-			r.setErr(record.fail)
-			return nil
-		}
-	}
-	return records
-}
-
-// appendNodeNames encodes count u32, and each name as str32.
-func appendNodeNames(dst []byte, names []string) []byte {
-	dst = le.AppendUint32(dst, uint32(len(names)))
-	for _, name := range names {
-		dst = appendStr32(dst, name)
-	}
-	return dst
-}
-
-func readNodeNames(r *reader) (names []string) {
-	for range r.count("node names", 4) {
-		names = append(names, r.str32("node name"))
-	}
-	return names
-}
+func (p *PlacementChange) layout(c *coder) *coder { return c.str32(&p.Refusal, "refusal") }

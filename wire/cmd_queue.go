@@ -28,12 +28,8 @@ type QueueRef struct {
 	Name          string
 }
 
-func (q *QueueRef) append(dst []byte) []byte {
-	return appendStr32(q.Topic.Append(q.Stream.Append(dst)), q.Name)
-}
-
-func (r *reader) queueRef() QueueRef {
-	return QueueRef{r.ident("stream id"), r.ident("topic id"), r.str32("queue name")}
+func (c *coder) queueRef(q *QueueRef) *coder {
+	return c.topicRef(&q.Stream, &q.Topic).str32(&q.Name, "queue name")
 }
 
 // GetQueues requests the status of queues (9052): of one, or without a name of all on the topic. With AllTopics it lists the queues on
@@ -49,14 +45,12 @@ type GetQueues struct {
 func (*GetQueues) Code() Code { return CodeGetQueues }
 
 // Append encodes the body.
-func (g *GetQueues) Append(dst []byte) []byte { return appendBool(g.append(dst), g.AllTopics) }
+func (g *GetQueues) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetQueues) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GetQueues{r.queueRef(), r.bool()}
-	return r.err()
-}
+func (g *GetQueues) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetQueues) layout(c *coder) *coder { return c.queueRef(&g.QueueRef).bool(&g.AllTopics) }
 
 // PutQueue creates a queue on a topic, or changes its configs (9053). Reply: Queues, with an empty list.
 //
@@ -74,15 +68,13 @@ type PutQueue struct {
 func (*PutQueue) Code() Code { return CodePutQueue }
 
 // Append encodes the body.
-func (p *PutQueue) Append(dst []byte) []byte {
-	return appendConfigMap(appendBools(p.append(dst), p.Create, p.Update), p.Configs)
-}
+func (p *PutQueue) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (p *PutQueue) Decode(src []byte) error {
-	r := reader{b: src}
-	*p = PutQueue{r.queueRef(), r.bool(), r.bool(), r.configMap()}
-	return r.err()
+func (p *PutQueue) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *PutQueue) layout(c *coder) *coder {
+	return c.queueRef(&p.QueueRef).bool(&p.Create, &p.Update).configMap(&p.Configs)
 }
 
 // QueueTarget says where ResetQueue restarts a queue.
@@ -116,15 +108,13 @@ type ResetQueue struct {
 func (*ResetQueue) Code() Code { return CodeResetQueue }
 
 // Append encodes the body.
-func (q *ResetQueue) Append(dst []byte) []byte {
-	return q.Partition.Append(le.AppendUint64(appendStr32(q.append(dst), string(q.To)), q.Value))
-}
+func (q *ResetQueue) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *ResetQueue) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = ResetQueue{r.queueRef(), QueuePosition{QueueTarget(r.str32("target")), r.u64(), r.optionalPartition()}}
-	return r.err()
+func (q *ResetQueue) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ResetQueue) layout(c *coder) *coder {
+	return c.queueRef(&q.QueueRef).str32(&q.To, "target").u64(&q.Value).optionalPartition(&q.Partition)
 }
 
 // DeleteQueue deletes a queue's progress in a topic, and with its last topic the queue (9055). Reply: Queues, with an empty list.
@@ -136,14 +126,12 @@ type DeleteQueue struct{ QueueRef }
 func (*DeleteQueue) Code() Code { return CodeDeleteQueue }
 
 // Append encodes the body.
-func (d *DeleteQueue) Append(dst []byte) []byte { return d.append(dst) }
+func (d *DeleteQueue) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (d *DeleteQueue) Decode(src []byte) error {
-	r := reader{b: src}
-	d.QueueRef = r.queueRef()
-	return r.err()
-}
+func (d *DeleteQueue) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *DeleteQueue) layout(c *coder) *coder { return c.queueRef(&d.QueueRef) }
 
 // Queues is the reply to GetQueues, PutQueue, ResetQueue and DeleteQueue.
 //
@@ -154,13 +142,11 @@ type Queues struct {
 }
 
 // Append encodes the payload.
-func (q *Queues) Append(dst []byte) []byte {
-	return appendRecords(q.Refusal.append(dst), q.Queues, appendQueueStatus)
-}
+func (q *Queues) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (q *Queues) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = Queues{r.refusal(), readRecords(&r, "queues", readQueueStatus)}
-	return r.err()
+func (q *Queues) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *Queues) layout(c *coder) *coder {
+	return c.refusal(&q.Refusal).records(&q.Queues, "queues", c.queueStatus)
 }

@@ -15,19 +15,13 @@ type ExportQueueProgress struct {
 func (*ExportQueueProgress) Code() Code { return CodeExportQueueProgress }
 
 // Append encodes the body.
-func (q *ExportQueueProgress) Append(dst []byte) []byte {
-	dst = appendStr32(le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, q.StreamID), q.TopicID), q.PartitionID), q.Queue)
-	if q.WithTimetable {
-		dst = appendBool(dst, true)
-	}
-	return dst
-}
+func (q *ExportQueueProgress) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *ExportQueueProgress) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = ExportQueueProgress{r.u32(), r.u32(), r.u32(), r.str32("queue name"), r.left() > 0 && r.bool()}
-	return r.err()
+func (q *ExportQueueProgress) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ExportQueueProgress) layout(c *coder) *coder {
+	return c.u32(&q.StreamID, &q.TopicID, &q.PartitionID).str32(&q.Queue, "queue name").trailingBool(&q.WithTimetable)
 }
 
 // QueueProgressExport is the reply to ExportQueueProgress.
@@ -39,15 +33,13 @@ type QueueProgressExport struct {
 }
 
 // Append encodes the payload.
-func (q *QueueProgressExport) Append(dst []byte) []byte {
-	return append(q.Refusal.append(dst), q.Progress...)
-}
+func (q *QueueProgressExport) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (q *QueueProgressExport) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = QueueProgressExport{r.refusal(), append([]byte(nil), r.rest()...)}
-	return r.err()
+func (q *QueueProgressExport) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *QueueProgressExport) layout(c *coder) *coder {
+	return c.refusal(&q.Refusal).rest(&q.Progress).detach(&q.Progress)
 }
 
 // RestoreQueueProgress replaces the progress of a queue in a partition whose messages have been restored (9058). Reply: Queues, with an
@@ -64,13 +56,11 @@ type RestoreQueueProgress struct {
 func (*RestoreQueueProgress) Code() Code { return CodeRestoreQueueProgress }
 
 // Append encodes the body.
-func (q *RestoreQueueProgress) Append(dst []byte) []byte {
-	return append((&ExportQueueProgress{q.StreamID, q.TopicID, q.PartitionID, q.Queue, false}).Append(dst), q.Progress...)
-}
+func (q *RestoreQueueProgress) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *RestoreQueueProgress) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = RestoreQueueProgress{r.u32(), r.u32(), r.u32(), r.str32("queue name"), append([]byte(nil), r.rest()...)}
-	return r.err()
+func (q *RestoreQueueProgress) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *RestoreQueueProgress) layout(c *coder) *coder {
+	return c.u32(&q.StreamID, &q.TopicID, &q.PartitionID).str32(&q.Queue, "queue name").rest(&q.Progress).detach(&q.Progress)
 }

@@ -21,22 +21,17 @@ type ReceiveMessages struct {
 func (*ReceiveMessages) Code() Code { return CodeReceiveMessages }
 
 // Append encodes the body.
-func (m *ReceiveMessages) Append(dst []byte) []byte {
-	dst = appendEach(le.AppendUint32(le.AppendUint32(m.append(dst), m.Count), m.WaitMillis), m.Acks, appendAcknowledgement)
-	if m.Routing != ReceiveUnrouted || m.PrimariesID != 0 {
-		dst = le.AppendUint64(append(dst, byte(m.Routing)), m.PrimariesID)
-	}
-	return dst
-}
+func (m *ReceiveMessages) Append(dst []byte) []byte { return m.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (m *ReceiveMessages) Decode(src []byte) error {
-	r := reader{b: src}
-	*m = ReceiveMessages{QueueRef: r.queueRef(), Count: r.u32(), WaitMillis: r.u32(), Acks: r.acknowledgements()}
-	if r.left() > 0 {
-		m.Routing, m.PrimariesID = ReceiveRouting(r.u8()), r.u64()
+func (m *ReceiveMessages) Decode(src []byte) error { return m.layout(decoder(m, src)).err() }
+
+func (m *ReceiveMessages) layout(c *coder) *coder {
+	c.queueRef(&m.QueueRef).u32(&m.Count, &m.WaitMillis).acknowledgements(&m.Acks)
+	if c.optional(m.Routing != ReceiveUnrouted || m.PrimariesID != 0) {
+		c.u8(&m.Routing).u64(&m.PrimariesID)
 	}
-	return r.err()
+	return c
 }
 
 // AcknowledgeMessages reports the outcome of delivered messages, or renews their locks (9051). Reply: Deliveries, without messages.
@@ -51,15 +46,13 @@ type AcknowledgeMessages struct {
 func (*AcknowledgeMessages) Code() Code { return CodeAcknowledgeMessages }
 
 // Append encodes the body.
-func (m *AcknowledgeMessages) Append(dst []byte) []byte {
-	return appendEach(m.append(dst), m.Acks, appendAcknowledgement)
-}
+func (m *AcknowledgeMessages) Append(dst []byte) []byte { return m.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (m *AcknowledgeMessages) Decode(src []byte) error {
-	r := reader{b: src}
-	*m = AcknowledgeMessages{r.queueRef(), r.acknowledgements()}
-	return r.err()
+func (m *AcknowledgeMessages) Decode(src []byte) error { return m.layout(decoder(m, src)).err() }
+
+func (m *AcknowledgeMessages) layout(c *coder) *coder {
+	return c.queueRef(&m.QueueRef).acknowledgements(&m.Acks)
 }
 
 // Deliveries is the reply to ReceiveMessages and AcknowledgeMessages. Decoded records alias the input.
@@ -127,54 +120,38 @@ func (p *DeliveredPartition) Messages() iter.Seq2[MessageView, uint32] {
 }
 
 // Append encodes the payload.
-func (d *Deliveries) Append(dst []byte) []byte {
-	dst = appendEach(le.AppendUint32(d.Refusal.append(dst), d.LockMillis), d.Failed, func(dst []byte, f FailedAck) []byte {
-		return f.Refusal.append(le.AppendUint32(dst, f.Index))
-	})
-	dst = appendEach(dst, d.Partitions, func(dst []byte, p DeliveredPartition) []byte {
-		dst = le.AppendUint64(le.AppendUint64(le.AppendUint32(dst, p.ID), p.Incarnation), p.Token)
-		dst = appendEach(dst, p.Ranges, func(dst []byte, r DeliveredRange) []byte {
-			return le.AppendUint32(le.AppendUint32(le.AppendUint64(dst, r.Offset), r.Count), r.Deliveries)
-		})
-		return append(le.AppendUint32(dst, uint32(len(p.Records))), p.Records...)
-	})
-	if isolate := len(d.Partitions) == 1 && d.Partitions[0].Isolate; isolate || d.Primaries != nil {
-		dst = appendBool(dst, isolate)
-	}
-	if d.Primaries != nil {
-		dst = d.Primaries.append(dst)
-	}
-	return dst
-}
+func (d *Deliveries) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the payload, and checks the layout of the records.
-func (d *Deliveries) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = Deliveries{
-		Refusal: r.refusal(), LockMillis: r.u32(),
-		Failed:     readEach(&r, "failed acknowledgements", 12, func() FailedAck { return FailedAck{r.u32(), r.refusal()} }),
-		Partitions: readEach(&r, "partitions", 28, r.deliveredPartition),
+func (d *Deliveries) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *Deliveries) layout(c *coder) *coder {
+	c.refusal(&d.Refusal).u32(&d.LockMillis)
+	c.list(&d.Failed, "failed acknowledgements", 12, func(f *FailedAck) { c.u32(&f.Index).refusal(&f.Refusal) })
+	c.list(&d.Partitions, "partitions", 28, c.deliveredPartition)
+	isolate := len(d.Partitions) == 1 && d.Partitions[0].Isolate
+	if c.optional(isolate || d.Primaries != nil) {
+		c.strictBool(&isolate)
 	}
-	if r.left() > 0 && r.u8() == 1 && len(d.Partitions) == 1 {
-		d.Partitions[0].Isolate = true
+	if len(d.Partitions) == 1 {
+		c.set(&d.Partitions[0].Isolate, isolate)
 	}
-	if r.left() > 0 {
-		d.Primaries = r.queuePrimaries()
+	if c.trailing(&d.Primaries) {
+		c.u64(&d.Primaries.ID).list(&d.Primaries.Nodes, "primaries", 8, func(n *QueuePrimary) {
+			c.str32(&n.Name, "node name").u32s(&n.Partitions, "partitions")
+		})
 	}
-	return r.err()
+	return c
 }
 
-func (r *reader) deliveredPartition() DeliveredPartition {
-	p := DeliveredPartition{
-		ID: r.u32(), Incarnation: r.u64(), Token: r.u64(),
-		Ranges:  readEach(r, "ranges", 16, func() DeliveredRange { return DeliveredRange{r.u64(), r.u32(), r.u32()} }),
-		Records: r.bytes32("records"),
-	}
-	for rest := p.Records; len(rest) > 0 && r.fail == nil; {
+func (c *coder) deliveredPartition(p *DeliveredPartition) {
+	c.u32(&p.ID).u64(&p.Incarnation, &p.Token)
+	c.list(&p.Ranges, "ranges", 16, func(r *DeliveredRange) { c.u64(&r.Offset).u32(&r.Count, &r.Deliveries) })
+	c.bytes32(&p.Records, "records")
+	for rest := p.Records; len(rest) > 0 && c.checking(); {
 		var batch Batch
-		if batch, rest, r.fail = ParseBatch(rest); r.fail == nil {
-			r.fail = batch.CheckFrames()
+		if batch, rest, c.in.fail = ParseBatch(rest); c.in.fail == nil {
+			c.in.fail = batch.CheckFrames()
 		}
 	}
-	return p
 }

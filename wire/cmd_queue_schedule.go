@@ -30,14 +30,8 @@ func (p SchedulePosition) Compare(other SchedulePosition) int {
 	return cmp.Or(cmp.Compare(p.DueMillis, other.DueMillis), cmp.Compare(p.Partition, other.Partition), cmp.Compare(p.Offset, other.Offset))
 }
 
-func (p SchedulePosition) append(dst []byte) []byte {
-	dst = le.AppendUint64(dst, p.DueMillis)
-	dst = le.AppendUint32(dst, p.Partition)
-	return le.AppendUint64(dst, p.Offset)
-}
-
-func (r *reader) schedulePosition() SchedulePosition {
-	return SchedulePosition{r.u64(), r.u32(), r.u64()}
+func (c *coder) schedulePosition(p *SchedulePosition) *coder {
+	return c.u64(&p.DueMillis).u32(&p.Partition).u64(&p.Offset)
 }
 
 // ListScheduledMessages requests the first scheduled messages after a position, from all partitions (9059). Reply: ScheduledMessages.
@@ -54,15 +48,13 @@ type ListScheduledMessages struct {
 func (*ListScheduledMessages) Code() Code { return CodeListScheduledMessages }
 
 // Append encodes the body.
-func (q *ListScheduledMessages) Append(dst []byte) []byte {
-	return le.AppendUint32(q.After.append(q.append(dst)), q.Limit)
-}
+func (q *ListScheduledMessages) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *ListScheduledMessages) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = ListScheduledMessages{r.queueRef(), r.schedulePosition(), r.u32()}
-	return r.err()
+func (q *ListScheduledMessages) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ListScheduledMessages) layout(c *coder) *coder {
+	return c.queueRef(&q.QueueRef).schedulePosition(&q.After).u32(&q.Limit)
 }
 
 // ScheduledMessage is the beginning of a message that is not due yet.
@@ -86,33 +78,19 @@ type ScheduledMessages struct {
 }
 
 // Append encodes the payload.
-func (s *ScheduledMessages) Append(dst []byte) []byte {
-	dst = appendBool(s.Refusal.append(dst), s.More)
-	return appendRecords(dst, s.Messages, appendScheduledMessage)
-}
+func (s *ScheduledMessages) Append(dst []byte) []byte { return s.layout(encoder(dst)).out }
 
 // Decode reads the payload. Keys and values refer to src.
-func (s *ScheduledMessages) Decode(src []byte) error {
-	r := reader{b: src}
-	*s = ScheduledMessages{r.refusal(), r.bool(), readRecords(&r, "messages", readScheduledMessage)}
-	return r.err()
-}
+func (s *ScheduledMessages) Decode(src []byte) error { return s.layout(decoder(s, src)).err() }
 
-func appendScheduledMessage(dst []byte, m *ScheduledMessage) []byte {
-	dst = appendBool(m.append(dst), m.Key != nil)
-	dst = appendStr32(dst, string(m.Key))
-	dst = appendStr32(dst, string(m.Value))
-	return le.AppendUint32(dst, m.ValueSize)
-}
-
-func readScheduledMessage(r *reader) ScheduledMessage {
-	position := r.schedulePosition()
-	hasKey := r.bool()
-	m := ScheduledMessage{position, r.bytes32("key"), r.bytes32("value"), r.u32()}
-	if !hasKey {
-		m.Key = nil
-	}
-	return m
+func (s *ScheduledMessages) layout(c *coder) *coder {
+	return c.refusal(&s.Refusal).bool(&s.More).records(&s.Messages, "messages", func(m *ScheduledMessage) {
+		hasKey := m.Key != nil
+		c.schedulePosition(&m.SchedulePosition).bool(&hasKey).bytes32(&m.Key, "key").bytes32(&m.Value, "value").u32(&m.ValueSize)
+		if !hasKey {
+			c.set(&m.Key, nil)
+		}
+	})
 }
 
 // CancelScheduledMessages finishes scheduled messages without a delivery (9049): the one at an offset, or in all partitions those with a
@@ -132,18 +110,13 @@ type CancelScheduledMessages struct {
 func (*CancelScheduledMessages) Code() Code { return CodeCancelScheduledMessages }
 
 // Append encodes the body.
-func (q *CancelScheduledMessages) Append(dst []byte) []byte {
-	dst = appendBool(q.append(dst), q.ByKey)
-	dst = le.AppendUint32(dst, q.Partition)
-	dst = le.AppendUint64(dst, q.Offset)
-	return appendStr32(dst, string(q.Key))
-}
+func (q *CancelScheduledMessages) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body. Key refers to src.
-func (q *CancelScheduledMessages) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = CancelScheduledMessages{r.queueRef(), r.bool(), r.u32(), r.u64(), r.bytes32("key")}
-	return r.err()
+func (q *CancelScheduledMessages) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CancelScheduledMessages) layout(c *coder) *coder {
+	return c.queueRef(&q.QueueRef).bool(&q.ByKey).u32(&q.Partition).u64(&q.Offset).bytes32(&q.Key, "key")
 }
 
 // CanceledMessages is the reply to CancelScheduledMessages.
@@ -156,13 +129,9 @@ type CanceledMessages struct {
 }
 
 // Append encodes the payload.
-func (c *CanceledMessages) Append(dst []byte) []byte {
-	return le.AppendUint64(c.Refusal.append(dst), c.Count)
-}
+func (p *CanceledMessages) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *CanceledMessages) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CanceledMessages{r.refusal(), r.u64()}
-	return r.err()
-}
+func (p *CanceledMessages) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *CanceledMessages) layout(c *coder) *coder { return c.refusal(&p.Refusal).u64(&p.Count) }

@@ -1,7 +1,5 @@
 package wire
 
-import "math"
-
 // The commands in this file manage client quotas. Reading them needs the permission read_users or the cluster's DescribeConfigs, and
 // changing them manage_users or the cluster's AlterConfigs.
 
@@ -18,14 +16,10 @@ type QuotaPart struct {
 	Name    string
 }
 
-func (e QuotaEntity) append(dst []byte) []byte {
-	return appendEach(dst, e, func(dst []byte, p QuotaPart) []byte {
-		return appendStr32(appendBool(appendStr32(dst, p.Type), p.Default), p.Name)
+func (c *coder) quotaEntity(e *QuotaEntity) *coder {
+	return c.list((*[]QuotaPart)(e), "entity", 9, func(p *QuotaPart) {
+		c.str32(&p.Type, "entity type").bool(&p.Default).str32(&p.Name, "entity name")
 	})
-}
-
-func (r *reader) quotaEntity() QuotaEntity {
-	return readEach(r, "entity", 9, func() QuotaPart { return QuotaPart{r.str32("entity type"), r.bool(), r.str32("entity name")} })
 }
 
 // Quota is the limits of one entity.
@@ -42,17 +36,13 @@ type QuotaValue struct {
 	Value float64
 }
 
-func appendQuotaValue(dst []byte, v QuotaValue) []byte {
-	return le.AppendUint64(appendStr32(dst, v.Key), math.Float64bits(v.Value))
-}
-
-func (r *reader) quotaValue() QuotaValue {
-	return QuotaValue{r.str32("quota key"), math.Float64frombits(r.u64())}
-}
+func (c *coder) quotaValue(v *QuotaValue) *coder { return c.str32(&v.Key, "quota key").f64(&v.Value) }
 
 // Append encodes the entry.
-func (q Quota) Append(dst []byte) []byte {
-	return appendEach(q.Entity.append(dst), q.Values, appendQuotaValue)
+func (q Quota) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
+
+func (q *Quota) layout(c *coder) *coder {
+	return c.quotaEntity(&q.Entity).list(&q.Values, "quota values", 12, func(v *QuotaValue) { c.quotaValue(v) })
 }
 
 // ListQuotas requests a page of the quotas, sorted by entity (9064). Reply: Quotas.
@@ -67,14 +57,12 @@ type ListQuotas struct {
 func (*ListQuotas) Code() Code { return CodeListQuotas }
 
 // Append encodes the body.
-func (l *ListQuotas) Append(dst []byte) []byte { return l.Page.append(l.Filter.append(dst)) }
+func (l *ListQuotas) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (l *ListQuotas) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = ListQuotas{r.quotaEntity(), r.accessPage()}
-	return r.err()
-}
+func (l *ListQuotas) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *ListQuotas) layout(c *coder) *coder { return c.quotaEntity(&l.Filter).accessPage(&l.Page) }
 
 // Quotas is the reply to ListQuotas.
 //
@@ -87,18 +75,13 @@ type Quotas struct {
 }
 
 // Append encodes the payload.
-func (l *Quotas) Append(dst []byte) []byte {
-	dst = appendStr32(le.AppendUint32(l.Refusal.append(dst), l.Total), l.Next)
-	return appendEach(dst, l.Quotas, func(dst []byte, q Quota) []byte { return q.Append(dst) })
-}
+func (l *Quotas) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (l *Quotas) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = Quotas{r.refusal(), r.u32(), r.str32("cursor"), readEach(&r, "quotas", 8, func() Quota {
-		return Quota{r.quotaEntity(), readEach(&r, "quota values", 12, r.quotaValue)}
-	})}
-	return r.err()
+func (l *Quotas) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *Quotas) layout(c *coder) *coder {
+	return c.refusal(&l.Refusal).u32(&l.Total).str32(&l.Next, "cursor").list(&l.Quotas, "quotas", 8, func(q *Quota) { q.layout(c) })
 }
 
 // QuotaChange sets or removes one limit. Removing a limit that is not set has no effect.
@@ -122,17 +105,13 @@ type AlterQuotas struct {
 func (*AlterQuotas) Code() Code { return CodeAlterQuotas }
 
 // Append encodes the body.
-func (a *AlterQuotas) Append(dst []byte) []byte {
-	return appendEach(appendBool(dst, a.DryRun), a.Changes, func(dst []byte, c QuotaChange) []byte {
-		return appendBool(appendQuotaValue(c.Entity.append(dst), c.QuotaValue), c.Remove)
-	})
-}
+func (a *AlterQuotas) Append(dst []byte) []byte { return a.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (a *AlterQuotas) Decode(src []byte) error {
-	r := reader{b: src}
-	*a = AlterQuotas{r.bool(), readEach(&r, "changes", 17, func() QuotaChange {
-		return QuotaChange{r.quotaEntity(), r.quotaValue(), r.bool()}
-	})}
-	return r.err()
+func (a *AlterQuotas) Decode(src []byte) error { return a.layout(decoder(a, src)).err() }
+
+func (a *AlterQuotas) layout(c *coder) *coder {
+	return c.bool(&a.DryRun).list(&a.Changes, "changes", 17, func(e *QuotaChange) {
+		c.quotaEntity(&e.Entity).quotaValue(&e.QuotaValue).bool(&e.Remove)
+	})
 }

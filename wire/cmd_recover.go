@@ -27,16 +27,14 @@ type RecoverPartition struct {
 func (*RecoverPartition) Code() Code { return CodeRecoverPartition }
 
 // Append encodes the body.
-func (q *RecoverPartition) Append(dst []byte) []byte {
-	dst = appendStr32(le.AppendUint32(q.Topic.Append(q.Stream.Append(dst)), q.Partition), q.From)
-	return appendBool(appendBool(le.AppendUint64(le.AppendUint64(dst, q.ResumeAt), q.MinKept), q.Force), q.DryRun)
-}
+func (q *RecoverPartition) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *RecoverPartition) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = RecoverPartition{r.ident("stream id"), r.ident("topic id"), r.u32(), r.str32("source"), r.u64(), r.u64(), r.bool(), r.bool()}
-	return r.err()
+func (q *RecoverPartition) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *RecoverPartition) layout(c *coder) *coder {
+	c.topicRef(&q.Stream, &q.Topic).u32(&q.Partition).str32(&q.From, "source")
+	return c.u64(&q.ResumeAt, &q.MinKept).bool(&q.Force, &q.DryRun)
 }
 
 // LostOffsets are the offsets from First up to, but not including, Next.
@@ -84,28 +82,16 @@ type PartitionRecovery struct {
 }
 
 // Append encodes the payload.
-func (p *PartitionRecovery) Append(dst []byte) []byte {
-	dst = appendRecords(appendBool(appendStr32(dst, p.Refusal), p.Scanning), p.Copies, func(dst []byte, c *PartitionCopy) []byte {
-		dst = le.AppendUint64(le.AppendUint64(appendStr32(appendStr32(dst, c.Source), c.Problem), c.First), c.Next)
-		dst = appendRecords(dst, c.Lost, func(dst []byte, l *LostOffsets) []byte {
-			return le.AppendUint64(le.AppendUint64(dst, l.First), l.Next)
-		})
-		return appendBool(appendBool(le.AppendUint64(le.AppendUint64(dst, c.Entries), c.LostEntries), c.StateLost), c.Current)
-	})
-	return appendEach(le.AppendUint64(appendStr32(dst, p.Source), p.ResumeAt), p.Warnings, appendStr32)
-}
+func (p *PartitionRecovery) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (p *PartitionRecovery) Decode(src []byte) error {
-	r := reader{b: src}
-	p.Refusal, p.Scanning = r.str32("refusal"), r.bool()
-	p.Copies = readRecords(&r, "copies", func(r *reader) PartitionCopy {
-		return PartitionCopy{
-			Source: r.str32("source"), Problem: r.str32("problem"), First: r.u64(), Next: r.u64(),
-			Lost:    readRecords(r, "lost offsets", func(r *reader) LostOffsets { return LostOffsets{r.u64(), r.u64()} }),
-			Entries: r.u64(), LostEntries: r.u64(), StateLost: r.bool(), Current: r.bool(),
-		}
+func (p *PartitionRecovery) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *PartitionRecovery) layout(c *coder) *coder {
+	c.str32(&p.Refusal, "refusal").bool(&p.Scanning).records(&p.Copies, "copies", func(e *PartitionCopy) {
+		c.str32(&e.Source, "source").str32(&e.Problem, "problem").u64(&e.First, &e.Next)
+		c.records(&e.Lost, "lost offsets", func(l *LostOffsets) { c.u64(&l.First, &l.Next) })
+		c.u64(&e.Entries, &e.LostEntries).bool(&e.StateLost, &e.Current)
 	})
-	p.Source, p.ResumeAt, p.Warnings = r.str32("source"), r.u64(), r.texts("warnings")
-	return r.err()
+	return c.str32(&p.Source, "source").u64(&p.ResumeAt).texts(&p.Warnings, "warnings")
 }

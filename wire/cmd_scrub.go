@@ -30,14 +30,12 @@ type GetScrub struct {
 func (*GetScrub) Code() Code { return CodeGetScrub }
 
 // Append encodes the body.
-func (q *GetScrub) Append(dst []byte) []byte { return appendStr32(dst, q.Node) }
+func (q *GetScrub) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode decodes the body.
-func (q *GetScrub) Decode(b []byte) error {
-	r := reader{b: b}
-	q.Node = r.str32("node")
-	return r.err()
-}
+func (q *GetScrub) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *GetScrub) layout(c *coder) *coder { return c.str32(&q.Node, "node") }
 
 // StartScrub begins a pass, in place of one that is running (9096). It needs the permission manage_servers. Reply: ScrubStatus.
 //
@@ -51,14 +49,12 @@ type StartScrub struct {
 func (*StartScrub) Code() Code { return CodeStartScrub }
 
 // Append encodes the body.
-func (q *StartScrub) Append(dst []byte) []byte { return appendU64s(appendStr32(dst, q.Node), q.Rate) }
+func (q *StartScrub) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode decodes the body.
-func (q *StartScrub) Decode(b []byte) error {
-	r := reader{b: b}
-	*q = StartScrub{r.str32("node"), r.u64()}
-	return r.err()
-}
+func (q *StartScrub) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *StartScrub) layout(c *coder) *coder { return c.str32(&q.Node, "node").u64(&q.Rate) }
 
 // ScrubStatus is the reply to GetScrub and StartScrub.
 //
@@ -69,18 +65,14 @@ type ScrubStatus struct {
 }
 
 // Append encodes the payload.
-func (s *ScrubStatus) Append(dst []byte) []byte {
-	return appendRecords(s.Refusal.append(dst), s.Nodes, func(dst []byte, n *NodeScrub) []byte {
-		dst = appendBool(appendStr32(appendStr32(dst, n.Node), n.Error), n.Running)
-		return appendU64s(dst, n.Rate, n.VerifiedBytes, n.TotalBytes, n.LastCompleted, n.Repaired, n.DamagedSegments)
-	})
-}
+func (s *ScrubStatus) Append(dst []byte) []byte { return s.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (s *ScrubStatus) Decode(src []byte) error {
-	r := reader{b: src}
-	*s = ScrubStatus{r.refusal(), readRecords(&r, "nodes", func(r *reader) NodeScrub {
-		return NodeScrub{r.str32("node"), r.str32("error"), r.bool(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64()}
-	})}
-	return r.err()
+func (s *ScrubStatus) Decode(src []byte) error { return s.layout(decoder(s, src)).err() }
+
+func (s *ScrubStatus) layout(c *coder) *coder {
+	return c.refusal(&s.Refusal).records(&s.Nodes, "nodes", func(n *NodeScrub) {
+		c.str32(&n.Node, "node").str32(&n.Error, "error").bool(&n.Running)
+		c.u64(&n.Rate, &n.VerifiedBytes, &n.TotalBytes, &n.LastCompleted, &n.Repaired, &n.DamagedSegments)
+	})
 }

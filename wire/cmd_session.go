@@ -12,19 +12,14 @@ type LoginRegister struct {
 func (*LoginRegister) Code() Code { return CodeLoginRegister }
 
 // Append encodes the body.
-func (l *LoginRegister) Append(dst []byte) []byte {
-	dst = appendName(l.Version.Append(dst), l.Username)
-	return appendStr32(appendName(dst, l.Password), l.Context)
-}
+func (l *LoginRegister) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the body. A body that does not decode may still be a
 // LoginRegisterWithPat: the two share one operation.
-func (l *LoginRegister) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = LoginRegister{}
-	l.Version.decode(&r)
-	l.Username, l.Password, l.Context = r.name("user name"), r.secret("password"), r.str32("context")
-	return r.err()
+func (l *LoginRegister) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *LoginRegister) layout(c *coder) *coder {
+	return l.Version.layout(c).name(&l.Username, "user name").secret(&l.Password, "password").str32(&l.Context, "context")
 }
 
 // LoginRegisterWithPat logs in with a token (45). Reply: LoginReply.
@@ -38,17 +33,13 @@ type LoginRegisterWithPat struct {
 func (*LoginRegisterWithPat) Code() Code { return CodeLoginRegisterWithPat }
 
 // Append encodes the body.
-func (l *LoginRegisterWithPat) Append(dst []byte) []byte {
-	return appendStr32(appendName(l.Version.Append(dst), l.Token), l.Context)
-}
+func (l *LoginRegisterWithPat) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (l *LoginRegisterWithPat) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = LoginRegisterWithPat{}
-	l.Version.decode(&r)
-	l.Token, l.Context = r.secret("token"), r.str32("context")
-	return r.err()
+func (l *LoginRegisterWithPat) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *LoginRegisterWithPat) layout(c *coder) *coder {
+	return l.Version.layout(c).secret(&l.Token, "token").str32(&l.Context, "context")
 }
 
 // LoginReply is the reply to both logins.
@@ -60,18 +51,13 @@ type LoginReply struct {
 }
 
 // Append encodes the payload.
-func (l *LoginReply) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, l.UserID)
-	dst = le.AppendUint64(dst, l.Session)
-	dst = le.AppendUint32(dst, uint32(l.ProtocolVersion))
-	return appendName(dst, l.ServerVersion)
-}
+func (l *LoginReply) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (l *LoginReply) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = LoginReply{UserID: r.u32(), Session: r.u64(), ProtocolVersion: Version(r.u32()), ServerVersion: r.name("server version")}
-	return r.err()
+func (l *LoginReply) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *LoginReply) layout(c *coder) *coder {
+	return c.u32(&l.UserID).u64(&l.Session).u32(&l.ProtocolVersion).name(&l.ServerVersion, "server version")
 }
 
 // LogoutUser ends the session of the connection (39). Reply: Empty.
@@ -95,16 +81,13 @@ type LoginUser struct {
 func (*LoginUser) Code() Code { return CodeLoginUser }
 
 // Append encodes the body.
-func (l *LoginUser) Append(dst []byte) []byte {
-	dst = appendName(appendName(dst, l.Username), l.Password)
-	return appendStr32(appendStr32(dst, l.Version), l.Context)
-}
+func (l *LoginUser) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (l *LoginUser) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = LoginUser{r.name("user name"), r.secret("password"), r.str32("version"), r.str32("context")}
-	return r.err()
+func (l *LoginUser) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *LoginUser) layout(c *coder) *coder {
+	return c.name(&l.Username, "user name").secret(&l.Password, "password").str32(&l.Version, "version").str32(&l.Context, "context")
 }
 
 // LoginWithPersonalAccessToken is the legacy token login (44). Servers recognize it only to reject it.
@@ -116,11 +99,11 @@ type LoginWithPersonalAccessToken struct {
 func (*LoginWithPersonalAccessToken) Code() Code { return CodeLoginWithPersonalAccessToken }
 
 // Append encodes the body.
-func (l *LoginWithPersonalAccessToken) Append(dst []byte) []byte { return appendName(dst, l.Token) }
+func (l *LoginWithPersonalAccessToken) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the body.
 func (l *LoginWithPersonalAccessToken) Decode(src []byte) error {
-	r := reader{b: src}
-	l.Token = r.name("token")
-	return r.err()
+	return l.layout(decoder(l, src)).err()
 }
+
+func (l *LoginWithPersonalAccessToken) layout(c *coder) *coder { return c.name(&l.Token, "token") }

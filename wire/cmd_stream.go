@@ -9,14 +9,12 @@ type GetStream struct {
 func (*GetStream) Code() Code { return CodeGetStream }
 
 // Append encodes the body.
-func (c *GetStream) Append(dst []byte) []byte { return c.Stream.Append(dst) }
+func (q *GetStream) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *GetStream) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = GetStream{Stream: r.ident("stream id")}
-	return r.err()
-}
+func (q *GetStream) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *GetStream) layout(c *coder) *coder { return c.ident(&q.Stream, "stream id") }
 
 // GetStreams requests all streams (201). Reply: Streams.
 type GetStreams struct{}
@@ -39,14 +37,10 @@ type DeleteStream struct {
 func (*DeleteStream) Code() Code { return CodeDeleteStream }
 
 // Append encodes the body.
-func (c *DeleteStream) Append(dst []byte) []byte { return c.Stream.Append(dst) }
+func (c *DeleteStream) Append(dst []byte) []byte { return (*GetStream)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *DeleteStream) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = DeleteStream{Stream: r.ident("stream id")}
-	return r.err()
-}
+func (c *DeleteStream) Decode(src []byte) error { return (*GetStream)(c).Decode(src) }
 
 // PurgeStream empties every topic of a stream (205). Reply: Empty.
 type PurgeStream struct {
@@ -57,14 +51,10 @@ type PurgeStream struct {
 func (*PurgeStream) Code() Code { return CodePurgeStream }
 
 // Append encodes the body.
-func (c *PurgeStream) Append(dst []byte) []byte { return c.Stream.Append(dst) }
+func (c *PurgeStream) Append(dst []byte) []byte { return (*GetStream)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *PurgeStream) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = PurgeStream{Stream: r.ident("stream id")}
-	return r.err()
-}
+func (c *PurgeStream) Decode(src []byte) error { return (*GetStream)(c).Decode(src) }
 
 // CreateStream creates a stream (202). Reply: StreamDetails without topics.
 type CreateStream struct {
@@ -76,13 +66,13 @@ type CreateStream struct {
 func (*CreateStream) Code() Code { return CodeCreateStream }
 
 // Append encodes the body.
-func (c *CreateStream) Append(dst []byte) []byte { return c.Options.Append(appendName(dst, c.Name)) }
+func (q *CreateStream) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *CreateStream) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CreateStream{Name: r.name("stream name"), Options: r.optionsRest()}
-	return r.err()
+func (q *CreateStream) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CreateStream) layout(c *coder) *coder {
+	return c.name(&q.Name, "stream name").optionsRest(&q.Options)
 }
 
 // UpdateStream renames a stream (204). Reply: Empty.
@@ -96,15 +86,13 @@ type UpdateStream struct {
 func (*UpdateStream) Code() Code { return CodeUpdateStream }
 
 // Append encodes the body.
-func (c *UpdateStream) Append(dst []byte) []byte {
-	return c.Options.Append(appendName(c.Stream.Append(dst), c.Name))
-}
+func (q *UpdateStream) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *UpdateStream) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = UpdateStream{Stream: r.ident("stream id"), Name: r.name("stream name"), Options: r.optionsRest()}
-	return r.err()
+func (q *UpdateStream) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *UpdateStream) layout(c *coder) *coder {
+	return c.ident(&q.Stream, "stream id").name(&q.Name, "stream name").optionsRest(&q.Options)
 }
 
 // Stream is a stream entry.
@@ -119,20 +107,11 @@ type Stream struct {
 }
 
 // Append encodes the entry.
-func (s *Stream) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, s.ID)
-	dst = le.AppendUint64(dst, s.CreatedAt)
-	dst = le.AppendUint32(dst, s.TopicsCount)
-	dst = le.AppendUint64(dst, s.SizeBytes)
-	dst = le.AppendUint64(dst, s.MessagesCount)
-	return s.Options.append32(appendName(dst, s.Name))
-}
+func (s *Stream) Append(dst []byte) []byte { return s.layout(encoder(dst)).out }
 
-func (s *Stream) decode(r *reader) {
-	*s = Stream{
-		ID: r.u32(), CreatedAt: r.u64(), TopicsCount: r.u32(), SizeBytes: r.u64(), MessagesCount: r.u64(),
-		Name: r.name("stream name"), Options: r.options32(),
-	}
+func (s *Stream) layout(c *coder) *coder {
+	c.u32(&s.ID).u64(&s.CreatedAt).u32(&s.TopicsCount).u64(&s.SizeBytes, &s.MessagesCount)
+	return c.name(&s.Name, "stream name").options32(&s.Options)
 }
 
 // StreamDetails is the reply to GetStream and CreateStream. Encoding writes the number of Topics as TopicsCount.
@@ -142,23 +121,16 @@ type StreamDetails struct {
 }
 
 // Append encodes the payload.
-func (s *StreamDetails) Append(dst []byte) []byte {
-	e := s.Stream
-	e.TopicsCount = uint32(len(s.Topics))
-	dst = e.Append(dst)
-	for i := range s.Topics {
-		dst = s.Topics[i].Append(dst)
-	}
-	return dst
-}
+func (s *StreamDetails) Append(dst []byte) []byte { return s.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (s *StreamDetails) Decode(src []byte) error {
-	r := reader{b: src}
-	*s = StreamDetails{}
-	s.decode(&r)
-	s.Topics = r.topics(s.TopicsCount)
-	return r.err()
+func (s *StreamDetails) Decode(src []byte) error { return s.layout(decoder(s, src)).err() }
+
+func (s *StreamDetails) layout(c *coder) *coder {
+	head := s.Stream
+	head.TopicsCount = uint32(len(s.Topics))
+	head.layout(c)
+	return c.set(&s.Stream, head).topics(&s.Topics, head.TopicsCount)
 }
 
 // Streams is the reply to GetStreams.
@@ -167,23 +139,11 @@ type Streams struct {
 }
 
 // Append encodes the payload.
-func (s *Streams) Append(dst []byte) []byte {
-	for i := range s.Streams {
-		dst = s.Streams[i].Append(dst)
-	}
-	return dst
-}
+func (s *Streams) Append(dst []byte) []byte { return s.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (s *Streams) Decode(src []byte) error {
-	s.Streams = nil
-	for r := (reader{b: src}); r.left() > 0; {
-		var e Stream
-		e.decode(&r)
-		if r.fail != nil {
-			return r.fail
-		}
-		s.Streams = append(s.Streams, e)
-	}
-	return nil
+func (s *Streams) Decode(src []byte) error { return s.layout(decoder(s, src)).err() }
+
+func (s *Streams) layout(c *coder) *coder {
+	return c.untilEnd(&s.Streams, func(e *Stream) { e.layout(c) })
 }

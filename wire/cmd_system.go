@@ -1,7 +1,5 @@
 package wire
 
-import "math"
-
 // Empty is the payload of a reply that reports only success.
 type Empty struct{}
 
@@ -84,69 +82,22 @@ type Stats struct {
 }
 
 // Append encodes the payload.
-func (s *Stats) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, s.ProcessID)
-	dst = le.AppendUint32(dst, math.Float32bits(s.CPUUsage))
-	dst = le.AppendUint32(dst, math.Float32bits(s.TotalCPUUsage))
-	dst = le.AppendUint64(dst, s.MemoryUsage)
-	dst = le.AppendUint64(dst, s.TotalMemory)
-	dst = le.AppendUint64(dst, s.AvailableMemory)
-	dst = le.AppendUint64(dst, s.RunTime)
-	dst = le.AppendUint64(dst, s.StartTime)
-	dst = le.AppendUint64(dst, s.ReadBytes)
-	dst = le.AppendUint64(dst, s.WrittenBytes)
-	dst = le.AppendUint64(dst, s.MessagesSizeBytes)
-	dst = le.AppendUint32(dst, s.StreamsCount)
-	dst = le.AppendUint32(dst, s.TopicsCount)
-	dst = le.AppendUint32(dst, s.PartitionsCount)
-	dst = le.AppendUint32(dst, s.SegmentsCount)
-	dst = le.AppendUint64(dst, s.MessagesCount)
-	dst = le.AppendUint32(dst, s.ClientsCount)
-	dst = le.AppendUint32(dst, s.ConsumerGroupsCount)
-	dst = appendStr32(dst, s.Hostname)
-	dst = appendStr32(dst, s.OSName)
-	dst = appendStr32(dst, s.OSVersion)
-	dst = appendStr32(dst, s.KernelVersion)
-	dst = appendStr32(dst, s.ServerVersion)
-	dst = le.AppendUint32(dst, s.ServerSemver)
-	dst = le.AppendUint32(dst, uint32(len(s.CacheMetrics)))
-	for i := range s.CacheMetrics {
-		m := &s.CacheMetrics[i]
-		dst = le.AppendUint32(dst, m.StreamID)
-		dst = le.AppendUint32(dst, m.TopicID)
-		dst = le.AppendUint32(dst, m.PartitionID)
-		dst = le.AppendUint64(dst, m.Hits)
-		dst = le.AppendUint64(dst, m.Misses)
-		dst = le.AppendUint32(dst, math.Float32bits(m.HitRatio))
-	}
-	dst = le.AppendUint32(dst, s.ThreadsCount)
-	dst = le.AppendUint64(dst, s.FreeDiskSpace)
-	return le.AppendUint64(dst, s.TotalDiskSpace)
-}
+func (s *Stats) Append(dst []byte) []byte { return s.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (s *Stats) Decode(src []byte) error {
-	r := reader{b: src}
-	*s = Stats{
-		ProcessID: r.u32(), CPUUsage: r.f32(), TotalCPUUsage: r.f32(),
-		MemoryUsage: r.u64(), TotalMemory: r.u64(), AvailableMemory: r.u64(),
-		RunTime: r.u64(), StartTime: r.u64(), ReadBytes: r.u64(), WrittenBytes: r.u64(), MessagesSizeBytes: r.u64(),
-		StreamsCount: r.u32(), TopicsCount: r.u32(), PartitionsCount: r.u32(), SegmentsCount: r.u32(),
-		MessagesCount: r.u64(), ClientsCount: r.u32(), ConsumerGroupsCount: r.u32(),
-		Hostname: r.str32("hostname"), OSName: r.str32("os name"), OSVersion: r.str32("os version"),
-		KernelVersion: r.str32("kernel version"), ServerVersion: r.str32("server version"), ServerSemver: r.u32(),
-	}
-	if n := r.count("cache metrics", 32); n > 0 {
-		s.CacheMetrics = make([]CacheMetric, n)
-		for i := range s.CacheMetrics {
-			s.CacheMetrics[i] = CacheMetric{
-				StreamID: r.u32(), TopicID: r.u32(), PartitionID: r.u32(),
-				Hits: r.u64(), Misses: r.u64(), HitRatio: r.f32(),
-			}
-		}
-	}
-	s.ThreadsCount, s.FreeDiskSpace, s.TotalDiskSpace = r.u32(), r.u64(), r.u64()
-	return r.err()
+func (s *Stats) Decode(src []byte) error { return s.layout(decoder(s, src)).err() }
+
+func (s *Stats) layout(c *coder) *coder {
+	c.u32(&s.ProcessID).f32(&s.CPUUsage).f32(&s.TotalCPUUsage).u64(&s.MemoryUsage, &s.TotalMemory, &s.AvailableMemory)
+	c.u64(&s.RunTime, &s.StartTime, &s.ReadBytes, &s.WrittenBytes, &s.MessagesSizeBytes)
+	c.u32(&s.StreamsCount, &s.TopicsCount, &s.PartitionsCount, &s.SegmentsCount)
+	c.u64(&s.MessagesCount).u32(&s.ClientsCount, &s.ConsumerGroupsCount)
+	c.str32(&s.Hostname, "hostname").str32(&s.OSName, "os name").str32(&s.OSVersion, "os version")
+	c.str32(&s.KernelVersion, "kernel version").str32(&s.ServerVersion, "server version").u32(&s.ServerSemver)
+	c.list(&s.CacheMetrics, "cache metrics", 32, func(m *CacheMetric) {
+		c.u32(&m.StreamID, &m.TopicID, &m.PartitionID).u64(&m.Hits, &m.Misses).f32(&m.HitRatio)
+	})
+	return c.u32(&s.ThreadsCount).u64(&s.FreeDiskSpace, &s.TotalDiskSpace)
 }
 
 // SnapshotCompression is the compression method of a snapshot's files.
@@ -186,33 +137,23 @@ type GetSnapshot struct {
 func (*GetSnapshot) Code() Code { return CodeGetSnapshot }
 
 // Append encodes the body.
-func (g *GetSnapshot) Append(dst []byte) []byte {
-	types := g.Types[:min(len(g.Types), 255)]
-	dst = append(dst, byte(g.Compression), byte(len(types)))
-	for _, t := range types {
-		dst = append(dst, byte(t))
-	}
-	return dst
-}
+func (g *GetSnapshot) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetSnapshot) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GetSnapshot{Compression: SnapshotCompression(r.u8())}
-	if r.fail == nil && (g.Compression < SnapshotStored || g.Compression > SnapshotXz) {
-		r.unknown("snapshot compression", 0, byte(g.Compression))
-	}
-	b := r.take("snapshot types", int(r.u8()))
-	if len(b) > 0 {
-		g.Types = make([]SnapshotType, len(b))
-	}
-	for i, v := range b {
-		if v < byte(SnapshotFilesystemOverview) || v > byte(SnapshotServerConfig) && v != byte(SnapshotAll) {
-			r.unknown("snapshot type", 2+i, v)
+func (g *GetSnapshot) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetSnapshot) layout(c *coder) *coder {
+	types := g.Types[:min(len(g.Types), 255)]
+	n := uint8(len(types))
+	c.enum(&g.Compression, "snapshot compression", SnapshotStored, SnapshotXz).u8(&n)
+	c.counted(&types, uint32(n), "snapshot types", 1, func(t *SnapshotType) {
+		at := c.in.off
+		c.u8(t)
+		if *t != SnapshotAll {
+			c.inRange(t, "snapshot type", SnapshotFilesystemOverview, SnapshotServerConfig, at)
 		}
-		g.Types[i] = SnapshotType(v)
-	}
-	return r.err()
+	})
+	return c.set(&g.Types, types)
 }
 
 // Snapshot is the reply to GetSnapshot. A decoded archive aliases its input.
@@ -248,16 +189,17 @@ type DescribeOptions struct {
 func (*DescribeOptions) Code() Code { return CodeDescribeOptions }
 
 // Append encodes the body.
-func (d *DescribeOptions) Append(dst []byte) []byte { return append(dst, byte(d.Scope)) }
+func (d *DescribeOptions) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (d *DescribeOptions) Decode(src []byte) error {
-	r := reader{b: src}
-	d.Scope = OptionScope(r.u8())
-	if r.fail == nil && (d.Scope < ScopeTopic || d.Scope > ScopeUser) {
-		return invalid("unknown options scope: "+utoa(uint64(d.Scope)), 0)
+func (d *DescribeOptions) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *DescribeOptions) layout(c *coder) *coder {
+	c.u8(&d.Scope)
+	if c.checking() && (d.Scope < ScopeTopic || d.Scope > ScopeUser) {
+		c.in.fail = invalid("unknown options scope: "+utoa(uint64(d.Scope)), 0)
 	}
-	return r.err()
+	return c
 }
 
 // OptionSpec is an entry of a catalog. An empty default means none.
@@ -274,38 +216,16 @@ type OptionCatalog struct {
 }
 
 // Append encodes the payload.
-func (c *OptionCatalog) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(c.Entries)))
-	for i := range c.Entries {
-		e := &c.Entries[i]
-		dst = append(appendName(dst, e.Key), byte(e.Kind))
-		dst = le.AppendUint32(dst, uint32(len(e.Default)))
-		dst = append(dst, e.Default...)
-		dst = appendStr32(dst, e.Description)
-	}
-	return dst
-}
+func (p *OptionCatalog) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *OptionCatalog) Decode(src []byte) error {
-	r := reader{b: src}
-	c.Entries = nil
-	n := r.count("option entries", 11)
-	if n > 0 {
-		c.Entries = make([]OptionSpec, 0, n)
-	}
-	for range n {
-		e := OptionSpec{Key: r.name("option key"), Kind: Kind(r.u8())}
-		if b := r.bytes32("option default"); len(b) > 0 {
-			e.Default = append([]byte(nil), b...)
-		}
-		e.Description = r.str32("option description")
-		if r.fail != nil {
-			return r.fail
-		}
-		c.Entries = append(c.Entries, e)
-	}
-	return r.err()
+func (p *OptionCatalog) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *OptionCatalog) layout(c *coder) *coder {
+	return c.list(&p.Entries, "option entries", 11, func(e *OptionSpec) {
+		c.name(&e.Key, "option key").u8(&e.Kind).bytes32(&e.Default, "option default").detach(&e.Default)
+		c.str32(&e.Description, "option description")
+	})
 }
 
 // FlushUnsavedBuffer flushes a partition to disk (102). Servers other than Whippet return ErrFeatureUnavailable.
@@ -319,14 +239,11 @@ type FlushUnsavedBuffer struct {
 func (*FlushUnsavedBuffer) Code() Code { return CodeFlushUnsavedBuffer }
 
 // Append encodes the body.
-func (f *FlushUnsavedBuffer) Append(dst []byte) []byte {
-	dst = f.Topic.Append(f.Stream.Append(dst))
-	return appendBool(le.AppendUint32(dst, f.PartitionID), f.Fsync)
-}
+func (f *FlushUnsavedBuffer) Append(dst []byte) []byte { return f.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (f *FlushUnsavedBuffer) Decode(src []byte) error {
-	r := reader{b: src}
-	*f = FlushUnsavedBuffer{Stream: r.ident("stream id"), Topic: r.ident("topic id"), PartitionID: r.u32(), Fsync: r.bool()}
-	return r.err()
+func (f *FlushUnsavedBuffer) Decode(src []byte) error { return f.layout(decoder(f, src)).err() }
+
+func (f *FlushUnsavedBuffer) layout(c *coder) *coder {
+	return c.topicRef(&f.Stream, &f.Topic).u32(&f.PartitionID).bool(&f.Fsync)
 }

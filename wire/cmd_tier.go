@@ -16,17 +16,16 @@ type GetObjectStore struct {
 func (*GetObjectStore) Code() Code { return CodeGetObjectStore }
 
 // Append encodes the body.
-func (g *GetObjectStore) Append(dst []byte) []byte {
-	if g.CountUnreferenced {
-		dst = append(dst, 1)
-	}
-	return dst
-}
+func (g *GetObjectStore) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetObjectStore) Decode(src []byte) error {
-	g.CountUnreferenced = len(src) > 0 && src[0] == 1
-	return nil
+func (g *GetObjectStore) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetObjectStore) layout(c *coder) *coder {
+	if c.optional(g.CountUnreferenced) {
+		c.strictBool(&g.CountUnreferenced)
+	}
+	return c
 }
 
 // ObjectStore is the reply to GetObjectStore.
@@ -41,22 +40,17 @@ type ObjectStore struct {
 }
 
 // Append encodes the payload.
-func (o *ObjectStore) Append(dst []byte) []byte {
-	dst = appendU64s(appendTexts(o.Refusal.append(dst), o.Location, o.Error), o.ForeignClaims, o.MissingObjects, o.LastCollection)
-	if u := o.Unreferenced; u != nil {
-		dst = appendU64s(dst, u.Objects, u.Bytes, u.Partitions)
-	}
-	return dst
-}
+func (o *ObjectStore) Append(dst []byte) []byte { return o.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (o *ObjectStore) Decode(src []byte) error {
-	r := reader{b: src}
-	*o = ObjectStore{r.refusal(), ObjectStoreStatus{r.str32("location"), r.str32("error"), r.u64(), r.u64(), r.u64()}, nil}
-	if r.left() > 0 {
-		o.Unreferenced = &UnreferencedObjects{r.u64(), r.u64(), r.u64()}
+func (o *ObjectStore) Decode(src []byte) error { return o.layout(decoder(o, src)).err() }
+
+func (o *ObjectStore) layout(c *coder) *coder {
+	c.refusal(&o.Refusal).str32(&o.Location, "location").str32(&o.Error, "error").u64(&o.ForeignClaims, &o.MissingObjects, &o.LastCollection)
+	if c.trailing(&o.Unreferenced) {
+		c.u64(&o.Unreferenced.Objects, &o.Unreferenced.Bytes, &o.Unreferenced.Partitions)
 	}
-	return r.err()
+	return c
 }
 
 // GetTieredTopics requests the tiered topics that the user may describe, without their partitions (9081). Reply: TieredTopics.
@@ -77,15 +71,13 @@ func (*GetTieredTopics) Decode([]byte) error { return nil }
 type TieredTopics struct{ Topics []TieredTopic }
 
 // Append encodes the payload.
-func (t *TieredTopics) Append(dst []byte) []byte {
-	return appendRecords(dst, t.Topics, appendTieredTopic)
-}
+func (t *TieredTopics) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TieredTopics) Decode(src []byte) error {
-	r := reader{b: src}
-	t.Topics = readRecords(&r, "topics", readTieredTopic)
-	return r.err()
+func (t *TieredTopics) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TieredTopics) layout(c *coder) *coder {
+	return c.records(&t.Topics, "topics", func(e *TieredTopic) { e.layout(c) })
 }
 
 // GetTieredTopic requests one topic with its partitions, also if it is not tiered (9082). Reply: TieredTopic.
@@ -97,24 +89,16 @@ type GetTieredTopic struct{ Stream, Topic Identifier }
 func (*GetTieredTopic) Code() Code { return CodeGetTieredTopic }
 
 // Append encodes the body.
-func (g *GetTieredTopic) Append(dst []byte) []byte { return g.Topic.Append(g.Stream.Append(dst)) }
+func (g *GetTieredTopic) Append(dst []byte) []byte { return (*GetTopic)(g).Append(dst) }
 
 // Decode reads the body.
-func (g *GetTieredTopic) Decode(src []byte) error {
-	r := reader{b: src}
-	*g = GetTieredTopic{r.ident("stream id"), r.ident("topic id")}
-	return r.err()
-}
+func (g *GetTieredTopic) Decode(src []byte) error { return (*GetTopic)(g).Decode(src) }
 
 // Append encodes the payload.
-func (t *TieredTopic) Append(dst []byte) []byte { return appendTieredTopic(dst, t) }
+func (t *TieredTopic) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TieredTopic) Decode(src []byte) error {
-	r := reader{b: src}
-	*t = readTieredTopic(&r)
-	return r.err()
-}
+func (t *TieredTopic) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
 
 // VerifyTier verifies a partition's objects from an offset on, for a few seconds (9083). It needs read_servers and the permission to poll
 // the topic. Reply: VerifiedTier.
@@ -132,15 +116,13 @@ type VerifyTier struct {
 func (*VerifyTier) Code() Code { return CodeVerifyTier }
 
 // Append encodes the body.
-func (v *VerifyTier) Append(dst []byte) []byte {
-	return appendBool(le.AppendUint64(le.AppendUint32(v.Topic.Append(v.Stream.Append(dst)), v.Partition), v.From), v.Deep)
-}
+func (v *VerifyTier) Append(dst []byte) []byte { return v.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (v *VerifyTier) Decode(src []byte) error {
-	r := reader{b: src}
-	*v = VerifyTier{r.ident("stream id"), r.ident("topic id"), r.u32(), r.u64(), r.bool()}
-	return r.err()
+func (v *VerifyTier) Decode(src []byte) error { return v.layout(decoder(v, src)).err() }
+
+func (v *VerifyTier) layout(c *coder) *coder {
+	return c.topicRef(&v.Stream, &v.Topic).u32(&v.Partition).u64(&v.From).bool(&v.Deep)
 }
 
 // VerifiedTier is the reply to VerifyTier.
@@ -153,24 +135,15 @@ type VerifiedTier struct {
 }
 
 // Append encodes the payload.
-func (v *VerifiedTier) Append(dst []byte) []byte {
-	dst = appendRecords(appendU64s(v.Refusal.append(dst), v.Objects, v.Bytes), v.Problems, func(dst []byte, p *ObjectProblem) []byte {
-		if dst = appendStr32(appendU64s(appendStr32(dst, p.Object), p.Start, p.End), p.Cause); p.Local {
-			dst = append(dst, 1)
-		}
-		return dst
-	})
-	return le.AppendUint64(appendBool(dst, v.More), v.Next)
-}
+func (v *VerifiedTier) Append(dst []byte) []byte { return v.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (v *VerifiedTier) Decode(src []byte) error {
-	r := reader{b: src}
-	problem := func(r *reader) ObjectProblem {
-		return ObjectProblem{r.str32("object name"), r.u64(), r.u64(), r.str32("cause"), r.left() > 0 && r.bool()}
-	}
-	*v = VerifiedTier{r.refusal(), TierVerification{r.u64(), r.u64(), readRecords(&r, "problems", problem), r.bool(), r.u64()}}
-	return r.err()
+func (v *VerifiedTier) Decode(src []byte) error { return v.layout(decoder(v, src)).err() }
+
+func (v *VerifiedTier) layout(c *coder) *coder {
+	return c.refusal(&v.Refusal).u64(&v.Objects, &v.Bytes).records(&v.Problems, "problems", func(p *ObjectProblem) {
+		c.str32(&p.Object, "object name").u64(&p.Start, &p.End).str32(&p.Cause, "cause").trailingBool(&p.Local)
+	}).bool(&v.More).u64(&v.Next)
 }
 
 // ClaimObjectStore removes the claims of other clusters, and replaces a lost marker (9084). It needs the permission manage_servers.
@@ -186,14 +159,12 @@ type ClaimObjectStore struct {
 func (*ClaimObjectStore) Code() Code { return CodeClaimObjectStore }
 
 // Append encodes the body.
-func (q *ClaimObjectStore) Append(dst []byte) []byte { return appendBool(dst, q.AllowEmpty) }
+func (q *ClaimObjectStore) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode decodes the body.
-func (q *ClaimObjectStore) Decode(b []byte) error {
-	r := reader{b: b}
-	q.AllowEmpty = r.bool()
-	return r.err()
-}
+func (q *ClaimObjectStore) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ClaimObjectStore) layout(c *coder) *coder { return c.bool(&q.AllowEmpty) }
 
 // ClaimedObjectStore is the reply to ClaimObjectStore.
 //
@@ -204,16 +175,12 @@ type ClaimedObjectStore struct {
 }
 
 // Append encodes the payload.
-func (c *ClaimedObjectStore) Append(dst []byte) []byte {
-	return le.AppendUint64(c.Refusal.append(dst), c.Removed)
-}
+func (p *ClaimedObjectStore) Append(dst []byte) []byte { return p.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (c *ClaimedObjectStore) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = ClaimedObjectStore{r.refusal(), r.u64()}
-	return r.err()
-}
+func (p *ClaimedObjectStore) Decode(src []byte) error { return p.layout(decoder(p, src)).err() }
+
+func (p *ClaimedObjectStore) layout(c *coder) *coder { return c.refusal(&p.Refusal).u64(&p.Removed) }
 
 // GiveUpObject turns the offsets of a missing or corrupt object into a gap that consumers skip (9085). It needs manage_servers and the
 // permission to delete the topic. Reply: GivenUpObject.
@@ -232,15 +199,13 @@ type GiveUpObject struct {
 func (*GiveUpObject) Code() Code { return CodeGiveUpObject }
 
 // Append encodes the body.
-func (q *GiveUpObject) Append(dst []byte) []byte {
-	return appendBool(appendStr32(le.AppendUint32(q.Topic.Append(q.Stream.Append(dst)), q.Partition), q.Object), q.Force)
-}
+func (q *GiveUpObject) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *GiveUpObject) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = GiveUpObject{r.ident("stream id"), r.ident("topic id"), r.u32(), r.str32("object name"), r.bool()}
-	return r.err()
+func (q *GiveUpObject) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *GiveUpObject) layout(c *coder) *coder {
+	return c.topicRef(&q.Stream, &q.Topic).u32(&q.Partition).str32(&q.Object, "object name").bool(&q.Force)
 }
 
 // GivenUpObject is the reply to GiveUpObject.
@@ -249,11 +214,9 @@ func (q *GiveUpObject) Decode(src []byte) error {
 type GivenUpObject struct{ Refusal Refusal }
 
 // Append encodes the payload.
-func (g *GivenUpObject) Append(dst []byte) []byte { return g.Refusal.append(dst) }
+func (g *GivenUpObject) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (g *GivenUpObject) Decode(src []byte) error {
-	r := reader{b: src}
-	g.Refusal = r.refusal()
-	return r.err()
-}
+func (g *GivenUpObject) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GivenUpObject) layout(c *coder) *coder { return c.refusal(&g.Refusal) }

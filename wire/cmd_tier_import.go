@@ -23,17 +23,14 @@ type ImportTarget struct {
 }
 
 // Append encodes the payload.
-func (t *ImportTarget) Append(dst []byte) []byte {
-	dst = le.AppendUint64(appendTexts(dst, t.Location, t.Cluster), t.Marker)
-	return appendRecords(dst, t.Keys, func(dst []byte, id *string) []byte { return appendStr32(dst, *id) })
-}
+func (t *ImportTarget) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *ImportTarget) Decode(src []byte) error {
-	r := reader{b: src}
-	key := func(r *reader) string { return r.str32("key id") }
-	*t = ImportTarget{r.str32("location"), r.str32("cluster"), r.u64(), readRecords(&r, "keys", key)}
-	return r.err()
+func (t *ImportTarget) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *ImportTarget) layout(c *coder) *coder {
+	c.str32(&t.Location, "location").str32(&t.Cluster, "cluster").u64(&t.Marker)
+	return c.records(&t.Keys, "keys", func(id *string) { c.str32(id, "key id") })
 }
 
 // ImportObjects puts copied objects before the first offset of a restored partition (9089). It needs the permissions of RestoreMessages,
@@ -49,13 +46,11 @@ type ImportObjects struct {
 func (*ImportObjects) Code() Code { return CodeImportObjects }
 
 // Append encodes the body.
-func (q *ImportObjects) Append(dst []byte) []byte {
-	return append(le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, q.StreamID), q.TopicID), q.PartitionID), q.Objects...)
-}
+func (q *ImportObjects) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *ImportObjects) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = ImportObjects{r.u32(), r.u32(), r.u32(), append([]byte(nil), r.rest()...)}
-	return r.err()
+func (q *ImportObjects) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ImportObjects) layout(c *coder) *coder {
+	return c.u32(&q.StreamID, &q.TopicID, &q.PartitionID).rest(&q.Objects).detach(&q.Objects)
 }

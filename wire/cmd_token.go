@@ -22,15 +22,13 @@ type CreatePersonalAccessToken struct {
 func (*CreatePersonalAccessToken) Code() Code { return CodeCreatePersonalAccessToken }
 
 // Append encodes the body.
-func (c *CreatePersonalAccessToken) Append(dst []byte) []byte {
-	return le.AppendUint64(appendName(dst, c.Name), c.Expiry)
-}
+func (q *CreatePersonalAccessToken) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *CreatePersonalAccessToken) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CreatePersonalAccessToken{Name: r.name("token name"), Expiry: r.u64()}
-	return r.err()
+func (q *CreatePersonalAccessToken) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CreatePersonalAccessToken) layout(c *coder) *coder {
+	return c.name(&q.Name, "token name").u64(&q.Expiry)
 }
 
 // DeletePersonalAccessToken deletes a token (43). Reply: Empty.
@@ -42,14 +40,12 @@ type DeletePersonalAccessToken struct {
 func (*DeletePersonalAccessToken) Code() Code { return CodeDeletePersonalAccessToken }
 
 // Append encodes the body.
-func (c *DeletePersonalAccessToken) Append(dst []byte) []byte { return appendName(dst, c.Name) }
+func (q *DeletePersonalAccessToken) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *DeletePersonalAccessToken) Decode(src []byte) error {
-	r := reader{b: src}
-	c.Name = r.name("token name")
-	return r.err()
-}
+func (q *DeletePersonalAccessToken) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *DeletePersonalAccessToken) layout(c *coder) *coder { return c.name(&q.Name, "token name") }
 
 // Token is a token entry; the secret is never shown again.
 type Token struct {
@@ -63,24 +59,13 @@ type Tokens struct {
 }
 
 // Append encodes the payload.
-func (t *Tokens) Append(dst []byte) []byte {
-	for i := range t.Tokens {
-		dst = le.AppendUint64(appendName(dst, t.Tokens[i].Name), t.Tokens[i].ExpiryAt)
-	}
-	return dst
-}
+func (t *Tokens) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *Tokens) Decode(src []byte) error {
-	t.Tokens = nil
-	for r := (reader{b: src}); r.left() > 0; {
-		e := Token{Name: r.name("token name"), ExpiryAt: r.u64()}
-		if r.fail != nil {
-			return r.fail
-		}
-		t.Tokens = append(t.Tokens, e)
-	}
-	return nil
+func (t *Tokens) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *Tokens) layout(c *coder) *coder {
+	return c.untilEnd(&t.Tokens, func(e *Token) { c.name(&e.Name, "token name").u64(&e.ExpiryAt) })
 }
 
 // RawToken is the reply to CreatePersonalAccessToken: the secret itself.
@@ -89,11 +74,9 @@ type RawToken struct {
 }
 
 // Append encodes the payload.
-func (t *RawToken) Append(dst []byte) []byte { return appendName(dst, t.Token) }
+func (t *RawToken) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *RawToken) Decode(src []byte) error {
-	r := reader{b: src}
-	t.Token = r.name("token")
-	return r.err()
-}
+func (t *RawToken) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *RawToken) layout(c *coder) *coder { return c.name(&t.Token, "token") }

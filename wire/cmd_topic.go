@@ -9,14 +9,12 @@ type GetTopic struct {
 func (*GetTopic) Code() Code { return CodeGetTopic }
 
 // Append encodes the body.
-func (c *GetTopic) Append(dst []byte) []byte { return c.Topic.Append(c.Stream.Append(dst)) }
+func (q *GetTopic) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *GetTopic) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = GetTopic{Stream: r.ident("stream id"), Topic: r.ident("topic id")}
-	return r.err()
-}
+func (q *GetTopic) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *GetTopic) layout(c *coder) *coder { return c.topicRef(&q.Stream, &q.Topic) }
 
 // GetTopics requests the topics of a stream (301). Reply: Topics.
 type GetTopics struct {
@@ -27,14 +25,10 @@ type GetTopics struct {
 func (*GetTopics) Code() Code { return CodeGetTopics }
 
 // Append encodes the body.
-func (c *GetTopics) Append(dst []byte) []byte { return c.Stream.Append(dst) }
+func (c *GetTopics) Append(dst []byte) []byte { return (*GetStream)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *GetTopics) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = GetTopics{Stream: r.ident("stream id")}
-	return r.err()
-}
+func (c *GetTopics) Decode(src []byte) error { return (*GetStream)(c).Decode(src) }
 
 // DeleteTopic deletes a topic (303). Reply: Empty.
 type DeleteTopic struct {
@@ -45,14 +39,10 @@ type DeleteTopic struct {
 func (*DeleteTopic) Code() Code { return CodeDeleteTopic }
 
 // Append encodes the body.
-func (c *DeleteTopic) Append(dst []byte) []byte { return c.Topic.Append(c.Stream.Append(dst)) }
+func (c *DeleteTopic) Append(dst []byte) []byte { return (*GetTopic)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *DeleteTopic) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = DeleteTopic{Stream: r.ident("stream id"), Topic: r.ident("topic id")}
-	return r.err()
-}
+func (c *DeleteTopic) Decode(src []byte) error { return (*GetTopic)(c).Decode(src) }
 
 // PurgeTopic deletes the messages and stored offsets of a topic (305). Reply: Empty.
 type PurgeTopic struct {
@@ -63,14 +53,10 @@ type PurgeTopic struct {
 func (*PurgeTopic) Code() Code { return CodePurgeTopic }
 
 // Append encodes the body.
-func (c *PurgeTopic) Append(dst []byte) []byte { return c.Topic.Append(c.Stream.Append(dst)) }
+func (c *PurgeTopic) Append(dst []byte) []byte { return (*GetTopic)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *PurgeTopic) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = PurgeTopic{Stream: r.ident("stream id"), Topic: r.ident("topic id")}
-	return r.err()
-}
+func (c *PurgeTopic) Decode(src []byte) error { return (*GetTopic)(c).Decode(src) }
 
 // CreateTopic creates a topic (302). Reply: TopicDetails.
 type CreateTopic struct {
@@ -84,16 +70,13 @@ type CreateTopic struct {
 func (*CreateTopic) Code() Code { return CodeCreateTopic }
 
 // Append encodes the body.
-func (c *CreateTopic) Append(dst []byte) []byte {
-	dst = le.AppendUint32(c.Stream.Append(dst), c.PartitionsCount)
-	return c.Options.Append(appendName(dst, c.Name))
-}
+func (q *CreateTopic) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *CreateTopic) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CreateTopic{Stream: r.ident("stream id"), PartitionsCount: r.u32(), Name: r.name("topic name"), Options: r.optionsRest()}
-	return r.err()
+func (q *CreateTopic) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CreateTopic) layout(c *coder) *coder {
+	return c.ident(&q.Stream, "stream id").u32(&q.PartitionsCount).name(&q.Name, "topic name").optionsRest(&q.Options)
 }
 
 // UpdateTopic renames a topic and changes the given options (304). Reply: Empty.
@@ -107,15 +90,13 @@ type UpdateTopic struct {
 func (*UpdateTopic) Code() Code { return CodeUpdateTopic }
 
 // Append encodes the body.
-func (c *UpdateTopic) Append(dst []byte) []byte {
-	return c.Options.Append(appendName(c.Topic.Append(c.Stream.Append(dst)), c.Name))
-}
+func (q *UpdateTopic) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *UpdateTopic) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = UpdateTopic{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Name: r.name("topic name"), Options: r.optionsRest()}
-	return r.err()
+func (q *UpdateTopic) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *UpdateTopic) layout(c *coder) *coder {
+	return c.topicRef(&q.Stream, &q.Topic).name(&q.Name, "topic name").optionsRest(&q.Options)
 }
 
 // CompressionAlgorithm is a topic's hint to clients. It does not make the server compress; [OptCompressionType] does.
@@ -157,45 +138,20 @@ type Topic struct {
 const topicMinSize = 59
 
 // Append encodes the header.
-func (t *Topic) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, t.ID)
-	dst = le.AppendUint64(dst, t.CreatedAt)
-	dst = le.AppendUint32(dst, t.PartitionsCount)
-	dst = le.AppendUint64(dst, t.MessageExpiry)
-	dst = append(dst, byte(t.Compression))
-	dst = le.AppendUint64(dst, t.MaxTopicSize)
-	dst = le.AppendUint64(dst, t.SizeBytes)
-	dst = le.AppendUint64(dst, t.MessagesCount)
-	return t.Derived.append32(t.Options.append32(appendName(dst, t.Name)))
+func (t *Topic) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
+
+func (t *Topic) layout(c *coder) *coder {
+	c.u32(&t.ID).u64(&t.CreatedAt).u32(&t.PartitionsCount).u64(&t.MessageExpiry)
+	at := c.in.off
+	c.u8(&t.Compression).u64(&t.MaxTopicSize, &t.SizeBytes, &t.MessagesCount)
+	c.name(&t.Name, "topic name").options32(&t.Options).options32(&t.Derived)
+	return c.inRange(&t.Compression, "compression algorithm", CompressionNone, CompressionGzip, at)
 }
 
-func (t *Topic) decode(r *reader) {
-	at := r.off
-	*t = Topic{
-		ID: r.u32(), CreatedAt: r.u64(), PartitionsCount: r.u32(), MessageExpiry: r.u64(),
-		Compression: CompressionAlgorithm(r.u8()), MaxTopicSize: r.u64(), SizeBytes: r.u64(), MessagesCount: r.u64(),
-		Name: r.name("topic name"), Options: r.options32(), Derived: r.options32(),
-	}
-	if r.fail == nil && t.Compression != CompressionNone && t.Compression != CompressionGzip {
-		r.unknown("compression algorithm", at+24, byte(t.Compression))
-	}
-}
-
-// topics reads n topic headers.
-func (r *reader) topics(n uint32) []Topic {
-	if r.fail != nil || n == 0 {
-		return nil
-	}
-	out := make([]Topic, 0, min(int64(n), int64(r.left()/topicMinSize)))
-	for range n {
-		var t Topic
-		t.decode(r)
-		if r.fail != nil {
-			return nil
-		}
-		out = append(out, t)
-	}
-	return out
+// topics is n topic headers. If n is too high, the error is that of the first incomplete header.
+func (c *coder) topics(list *[]Topic, n uint32) *coder {
+	fit := uint32(c.in.left() / topicMinSize)
+	return c.elements(list, int(min(n, fit+1)), func(t *Topic) { t.layout(c) })
 }
 
 // Partition is a partition entry.
@@ -218,41 +174,18 @@ type TopicDetails struct {
 }
 
 // Append encodes the payload.
-func (t *TopicDetails) Append(dst []byte) []byte {
-	e := t.Topic
-	e.PartitionsCount = uint32(len(t.Partitions))
-	dst = e.Append(dst)
-	for i := range t.Partitions {
-		p := &t.Partitions[i]
-		dst = le.AppendUint32(dst, p.ID)
-		dst = le.AppendUint64(dst, p.CreatedAt)
-		dst = le.AppendUint32(dst, p.SegmentsCount)
-		dst = le.AppendUint64(dst, p.CurrentOffset)
-		dst = le.AppendUint64(dst, p.SizeBytes)
-		dst = le.AppendUint64(dst, p.MessagesCount)
-	}
-	return dst
-}
+func (t *TopicDetails) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TopicDetails) Decode(src []byte) error {
-	r := reader{b: src}
-	*t = TopicDetails{}
-	t.decode(&r)
-	n := t.PartitionsCount
-	if r.fail == nil && uint64(n)*partitionSize > uint64(r.left()) {
-		return eof("partitions", r.off, int(uint64(n)*partitionSize), r.left())
-	}
-	if r.fail == nil && n > 0 {
-		t.Partitions = make([]Partition, n)
-		for i := range t.Partitions {
-			t.Partitions[i] = Partition{
-				ID: r.u32(), CreatedAt: r.u64(), SegmentsCount: r.u32(),
-				CurrentOffset: r.u64(), SizeBytes: r.u64(), MessagesCount: r.u64(),
-			}
-		}
-	}
-	return r.err()
+func (t *TopicDetails) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TopicDetails) layout(c *coder) *coder {
+	head := t.Topic
+	head.PartitionsCount = uint32(len(t.Partitions))
+	head.layout(c)
+	return c.set(&t.Topic, head).counted(&t.Partitions, head.PartitionsCount, "partitions", partitionSize, func(p *Partition) {
+		c.u32(&p.ID).u64(&p.CreatedAt).u32(&p.SegmentsCount).u64(&p.CurrentOffset, &p.SizeBytes, &p.MessagesCount)
+	})
 }
 
 // Topics is the reply to GetTopics. It is the only list that is preceded by a count.
@@ -261,21 +194,15 @@ type Topics struct {
 }
 
 // Append encodes the payload.
-func (t *Topics) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(t.Topics)))
-	for i := range t.Topics {
-		dst = t.Topics[i].Append(dst)
-	}
-	return dst
-}
+func (t *Topics) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload. An empty payload is an empty list.
-func (t *Topics) Decode(src []byte) error {
-	t.Topics = nil
-	if len(src) == 0 {
-		return nil
+func (t *Topics) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *Topics) layout(c *coder) *coder {
+	n := uint32(len(t.Topics))
+	if c.optional(true) {
+		c.u32(&n)
 	}
-	r := reader{b: src}
-	t.Topics = r.topics(r.u32())
-	return r.err()
+	return c.topics(&t.Topics, n)
 }

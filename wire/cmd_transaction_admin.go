@@ -20,15 +20,13 @@ type ListTransactions struct {
 func (*ListTransactions) Code() Code { return CodeListTransactions }
 
 // Append encodes the body.
-func (l *ListTransactions) Append(dst []byte) []byte {
-	return appendTexts(le.AppendUint32(appendBool(dst, l.All), l.Limit), l.Prefix, l.After)
-}
+func (l *ListTransactions) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (l *ListTransactions) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = ListTransactions{r.bool(), r.u32(), r.str32("prefix"), r.str32("cursor")}
-	return r.err()
+func (l *ListTransactions) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *ListTransactions) layout(c *coder) *coder {
+	return c.bool(&l.All).u32(&l.Limit).str32(&l.Prefix, "prefix").str32(&l.After, "cursor")
 }
 
 // Transactions is the reply to ListTransactions.
@@ -66,28 +64,18 @@ func (t *Transaction) Open() bool {
 }
 
 // Append encodes the payload.
-func (l *Transactions) Append(dst []byte) []byte {
-	return appendEach(appendStr32(le.AppendUint32(appendBool(dst, l.Incomplete), l.Total), l.Next), l.Transactions, appendTransaction)
-}
+func (l *Transactions) Append(dst []byte) []byte { return l.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (l *Transactions) Decode(src []byte) error {
-	r := reader{b: src}
-	*l = Transactions{r.bool(), r.u32(), r.str32("cursor"), readEach(&r, "transactions", 62, r.transaction)}
-	return r.err()
+func (l *Transactions) Decode(src []byte) error { return l.layout(decoder(l, src)).err() }
+
+func (l *Transactions) layout(c *coder) *coder {
+	return c.bool(&l.Incomplete).u32(&l.Total).str32(&l.Next, "cursor").list(&l.Transactions, "transactions", 62, c.transaction)
 }
 
-func appendTransaction(dst []byte, t Transaction) []byte {
-	dst = le.AppendUint16(appendI64(appendTexts(dst, t.ID, t.State, t.User, t.Coordinator), t.ProducerID), uint16(t.ProducerEpoch))
-	dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, t.Number), t.Timeout), t.Started), t.Age)
-	return le.AppendUint32(dst, t.PartitionsCount)
-}
-
-func (r *reader) transaction() Transaction {
-	return Transaction{
-		r.str32("transactional id"), r.str32("transaction state"), r.str32("user name"), r.str32("node name"), int64(r.u64()), int16(r.u16()),
-		r.u64(), r.u64(), r.u64(), r.u64(), r.u32(),
-	}
+func (c *coder) transaction(t *Transaction) {
+	c.str32(&t.ID, "transactional id").str32(&t.State, "transaction state").str32(&t.User, "user name").str32(&t.Coordinator, "node name")
+	c.u64(&t.ProducerID).u16(&t.ProducerEpoch).u64(&t.Number, &t.Timeout, &t.Started, &t.Age).u32(&t.PartitionsCount)
 }
 
 // DescribeTransaction requests a transactional id (9045), and fails with ErrResourceNotFound for an unknown one. Reply: TransactionDetails.
@@ -99,14 +87,12 @@ type DescribeTransaction struct{ ID string }
 func (*DescribeTransaction) Code() Code { return CodeDescribeTransaction }
 
 // Append encodes the body.
-func (d *DescribeTransaction) Append(dst []byte) []byte { return appendStr32(dst, d.ID) }
+func (d *DescribeTransaction) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (d *DescribeTransaction) Decode(src []byte) error {
-	r := reader{b: src}
-	d.ID = r.str32("transactional id")
-	return r.err()
-}
+func (d *DescribeTransaction) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *DescribeTransaction) layout(c *coder) *coder { return c.str32(&d.ID, "transactional id") }
 
 // TransactionDetails is the reply to DescribeTransaction.
 //
@@ -143,26 +129,19 @@ func (p *TransactionPartition) Blocked() int64 {
 }
 
 // Append encodes the payload.
-func (d *TransactionDetails) Append(dst []byte) []byte {
-	return appendEach(appendBool(appendTransaction(dst, d.Transaction), d.GroupOffsets), d.Partitions, appendTransactionPartition)
-}
+func (d *TransactionDetails) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (d *TransactionDetails) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = TransactionDetails{r.transaction(), r.bool(), readEach(&r, "partitions", 40, r.transactionPartition)}
-	return r.err()
+func (d *TransactionDetails) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *TransactionDetails) layout(c *coder) *coder {
+	c.transaction(&d.Transaction)
+	return c.bool(&d.GroupOffsets).list(&d.Partitions, "partitions", 40, c.transactionPartition)
 }
 
-func appendTransactionPartition(dst []byte, p TransactionPartition) []byte {
-	dst = le.AppendUint32(le.AppendUint32(appendTexts(dst, p.Stream, p.Topic, p.KafkaName), p.StreamID), p.TopicID)
-	return appendI64(appendI64(le.AppendUint32(dst, p.PartitionID), p.FirstOffset), p.End)
-}
-
-func (r *reader) transactionPartition() TransactionPartition {
-	return TransactionPartition{
-		r.str32("stream name"), r.str32("topic name"), r.str32("Kafka name"), r.u32(), r.u32(), r.u32(), int64(r.u64()), int64(r.u64()),
-	}
+func (c *coder) transactionPartition(p *TransactionPartition) {
+	c.str32(&p.Stream, "stream name").str32(&p.Topic, "topic name").str32(&p.KafkaName, "Kafka name")
+	c.u32(&p.StreamID, &p.TopicID, &p.PartitionID).u64(&p.FirstOffset, &p.End)
 }
 
 // AbortTransaction aborts an open transaction and fences its producer (9046). It also succeeds if that transaction has already been
@@ -178,15 +157,13 @@ type AbortTransaction struct {
 func (*AbortTransaction) Code() Code { return CodeAbortTransaction }
 
 // Append encodes the body.
-func (a *AbortTransaction) Append(dst []byte) []byte {
-	return le.AppendUint64(appendStr32(dst, a.ID), a.Number)
-}
+func (a *AbortTransaction) Append(dst []byte) []byte { return a.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (a *AbortTransaction) Decode(src []byte) error {
-	r := reader{b: src}
-	*a = AbortTransaction{r.str32("transactional id"), r.u64()}
-	return r.err()
+func (a *AbortTransaction) Decode(src []byte) error { return a.layout(decoder(a, src)).err() }
+
+func (a *AbortTransaction) layout(c *coder) *coder {
+	return c.str32(&a.ID, "transactional id").u64(&a.Number)
 }
 
 // TransactionAbort is the reply to AbortTransaction.
@@ -199,15 +176,13 @@ type TransactionAbort struct {
 }
 
 // Append encodes the payload.
-func (a *TransactionAbort) Append(dst []byte) []byte {
-	return appendStr32(appendBool(dst, a.Aborted), a.Reason)
-}
+func (a *TransactionAbort) Append(dst []byte) []byte { return a.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (a *TransactionAbort) Decode(src []byte) error {
-	r := reader{b: src}
-	*a = TransactionAbort{r.bool(), r.str32("reason")}
-	return r.err()
+func (a *TransactionAbort) Decode(src []byte) error { return a.layout(decoder(a, src)).err() }
+
+func (a *TransactionAbort) layout(c *coder) *coder {
+	return c.bool(&a.Aborted).str32(&a.Reason, "reason")
 }
 
 // GetBlockedPartitions requests the partitions in which an open transaction holds consumers back, in all topics that the user may read
@@ -223,28 +198,22 @@ type GetBlockedPartitions struct {
 func (*GetBlockedPartitions) Code() Code { return CodeGetBlockedPartitions }
 
 // Append encodes the body.
-func (g *GetBlockedPartitions) Append(dst []byte) []byte {
-	for _, id := range []*Identifier{g.Stream, g.Topic} {
-		if dst = appendBool(dst, id != nil); id != nil {
-			dst = id.Append(dst)
-		}
-	}
-	return dst
-}
+func (g *GetBlockedPartitions) Append(dst []byte) []byte { return g.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (g *GetBlockedPartitions) Decode(src []byte) error {
-	r := reader{b: src}
-	optional := func(what string) *Identifier {
-		if !r.bool() {
-			return nil
-		}
-		return new(r.ident(what))
+func (g *GetBlockedPartitions) Decode(src []byte) error { return g.layout(decoder(g, src)).err() }
+
+func (g *GetBlockedPartitions) layout(c *coder) *coder {
+	if c.flagged(&g.Stream) {
+		c.ident(g.Stream, "stream id")
 	}
-	if *g = (GetBlockedPartitions{optional("stream id"), optional("topic id")}); g.Stream == nil && g.Topic != nil {
-		r.setErr(invalid("a topic needs a stream", 0))
+	if c.flagged(&g.Topic) {
+		c.ident(g.Topic, "topic id")
 	}
-	return r.err()
+	if c.checking() && g.Stream == nil && g.Topic != nil {
+		c.in.fail = invalid("a topic needs a stream", 0)
+	}
+	return c
 }
 
 // BlockedPartitions is the reply to GetBlockedPartitions.
@@ -269,19 +238,14 @@ type BlockedPartition struct {
 }
 
 // Append encodes the payload.
-func (b *BlockedPartitions) Append(dst []byte) []byte {
-	dst = le.AppendUint32(le.AppendUint32(dst, b.Unavailable), b.Total)
-	return appendEach(dst, b.Partitions, func(dst []byte, p BlockedPartition) []byte {
-		dst = le.AppendUint64(appendI64(appendTransactionPartition(dst, p.TransactionPartition), p.ProducerID), p.Age)
-		return appendStr32(appendBool(dst, p.Incomplete), p.TransactionalID)
-	})
-}
+func (b *BlockedPartitions) Append(dst []byte) []byte { return b.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (b *BlockedPartitions) Decode(src []byte) error {
-	r := reader{b: src}
-	*b = BlockedPartitions{r.u32(), r.u32(), readEach(&r, "partitions", 61, func() BlockedPartition {
-		return BlockedPartition{r.transactionPartition(), int64(r.u64()), r.u64(), r.bool(), r.str32("transactional id")}
-	})}
-	return r.err()
+func (b *BlockedPartitions) Decode(src []byte) error { return b.layout(decoder(b, src)).err() }
+
+func (b *BlockedPartitions) layout(c *coder) *coder {
+	return c.u32(&b.Unavailable, &b.Total).list(&b.Partitions, "partitions", 61, func(p *BlockedPartition) {
+		c.transactionPartition(&p.TransactionPartition)
+		c.u64(&p.ProducerID).u64(&p.Age).bool(&p.Incomplete).str32(&p.TransactionalID, "transactional id")
+	})
 }

@@ -13,15 +13,13 @@ type DeleteTransactionalID struct {
 func (*DeleteTransactionalID) Code() Code { return CodeDeleteTransactionalID }
 
 // Append encodes the body.
-func (q *DeleteTransactionalID) Append(dst []byte) []byte {
-	return q.Producer.append(appendStr32(dst, q.ID))
-}
+func (q *DeleteTransactionalID) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *DeleteTransactionalID) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = DeleteTransactionalID{r.str32("transactional id"), r.transactionProducer()}
-	return r.err()
+func (q *DeleteTransactionalID) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *DeleteTransactionalID) layout(c *coder) *coder {
+	return c.str32(&q.ID, "transactional id").producer(&q.Producer)
 }
 
 // TransactionalIDDeletion is the reply to DeleteTransactionalID.
@@ -34,13 +32,11 @@ type TransactionalIDDeletion struct {
 }
 
 // Append encodes the payload.
-func (d *TransactionalIDDeletion) Append(dst []byte) []byte {
-	return appendStr32(appendBool(dst, d.Deleted), d.Reason)
-}
+func (d *TransactionalIDDeletion) Append(dst []byte) []byte { return d.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (d *TransactionalIDDeletion) Decode(src []byte) error {
-	r := reader{b: src}
-	*d = TransactionalIDDeletion{r.bool(), r.str32("reason")}
-	return r.err()
+func (d *TransactionalIDDeletion) Decode(src []byte) error { return d.layout(decoder(d, src)).err() }
+
+func (d *TransactionalIDDeletion) layout(c *coder) *coder {
+	return c.bool(&d.Deleted).str32(&d.Reason, "reason")
 }

@@ -11,17 +11,13 @@ type TransactionProducer struct {
 	Epoch int16
 }
 
-func (p *TransactionProducer) append(dst []byte) []byte {
-	return le.AppendUint16(le.AppendUint64(dst, uint64(p.ID)), uint16(p.Epoch))
-}
-
-func (r *reader) transactionProducer() TransactionProducer {
-	at := r.off
-	p := TransactionProducer{int64(r.u64()), int16(r.u16())}
-	if p.ID < 0 || p.Epoch < 0 {
-		r.setErr(invalid("producer id and epoch must not be negative", at))
+func (c *coder) producer(p *TransactionProducer) *coder {
+	at := c.in.off
+	c.u64(&p.ID).u16(&p.Epoch)
+	if c.checking() && (p.ID < 0 || p.Epoch < 0) {
+		c.in.fail = invalid("producer id and epoch must not be negative", at)
 	}
-	return p
+	return c
 }
 
 // InitTransactor takes over a transactional id (9041). It fences the id's earlier producers, and aborts their open transaction.
@@ -39,20 +35,17 @@ type InitTransactor struct {
 func (*InitTransactor) Code() Code { return CodeInitTransactor }
 
 // Append encodes the body.
-func (q *InitTransactor) Append(dst []byte) []byte {
-	if dst = appendBool(appendName(dst, q.ID), q.Current != nil); q.Current != nil {
-		dst = q.Current.append(dst)
-	}
-	return dst
-}
+func (q *InitTransactor) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *InitTransactor) Decode(src []byte) error {
-	r := reader{b: src}
-	if *q = (InitTransactor{ID: r.name("transactional id")}); r.bool() {
-		q.Current = new(r.transactionProducer())
+func (q *InitTransactor) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *InitTransactor) layout(c *coder) *coder {
+	c.name(&q.ID, "transactional id")
+	if c.flagged(&q.Current) {
+		c.producer(q.Current)
 	}
-	return r.err()
+	return c
 }
 
 // TransactorReply is the reply to InitTransactor. A refusal has the code ErrInvalidClientId if the current producer is fenced, and
@@ -65,14 +58,12 @@ type TransactorReply struct {
 }
 
 // Append encodes the payload.
-func (t *TransactorReply) Append(dst []byte) []byte { return t.Refusal.append(t.Producer.append(dst)) }
+func (t *TransactorReply) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TransactorReply) Decode(src []byte) error {
-	r := reader{b: src}
-	*t = TransactorReply{r.transactionProducer(), r.refusal()}
-	return r.err()
-}
+func (t *TransactorReply) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TransactorReply) layout(c *coder) *coder { return c.producer(&t.Producer).refusal(&t.Refusal) }
 
 // TransactionSend is a batch of a transaction. It may be compressed.
 //
@@ -112,49 +103,31 @@ type CommitTransaction struct {
 func (*CommitTransaction) Code() Code { return CodeCommitTransaction }
 
 // Append encodes the body.
-func (q *CommitTransaction) Append(dst []byte) []byte {
-	dst = le.AppendUint32(q.Producer.append(appendName(dst, q.ID)), uint32(len(q.Sends)))
-	for i := range q.Sends {
-		s := &q.Sends[i]
-		dst = s.Partitioning.Append(s.Topic.Append(s.Stream.Append(dst)))
-		dst = append(le.AppendUint32(dst, uint32(len(s.Batch))), s.Batch...)
-	}
-	dst = le.AppendUint32(dst, uint32(len(q.Offsets)))
-	for i := range q.Offsets {
-		o := &q.Offsets[i]
-		dst = le.AppendUint32(o.Topic.Append(o.Stream.Append(o.Consumer.Append(dst))), o.Partition)
-		if dst = appendBool(le.AppendUint64(dst, o.Offset), o.Expected != nil); o.Expected != nil {
-			dst = le.AppendUint64(dst, *o.Expected)
-		}
-	}
-	return dst
-}
+func (q *CommitTransaction) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body. It does not check the batches.
-func (q *CommitTransaction) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = CommitTransaction{ID: r.name("transactional id"), Producer: r.transactionProducer()}
-	for range r.transactionParts("sends") {
-		q.Sends = append(q.Sends, TransactionSend{r.ident("stream id"), r.ident("topic id"), r.partitioning(), r.bytes32("batch")})
-	}
-	for range r.transactionParts("offsets") {
-		o := TransactionOffset{r.consumerUpTo(ConsumerExternalGroup), r.ident("stream id"), r.ident("topic id"), r.u32(), r.u64(), nil}
-		if r.bool() {
-			o.Expected = new(r.u64())
+func (q *CommitTransaction) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CommitTransaction) layout(c *coder) *coder {
+	c.name(&q.ID, "transactional id").producer(&q.Producer).transactionParts(&q.Sends, "sends", func(s *TransactionSend) {
+		c.topicRef(&s.Stream, &s.Topic).partitioning(&s.Partitioning).bytes32(&s.Batch, "batch")
+	})
+	return c.transactionParts(&q.Offsets, "offsets", func(o *TransactionOffset) {
+		c.offsetConsumer(&o.Consumer).topicRef(&o.Stream, &o.Topic).u32(&o.Partition).u64(&o.Offset)
+		if c.flagged(&o.Expected) {
+			c.u64(o.Expected)
 		}
-		q.Offsets = append(q.Offsets, o)
-	}
-	return r.err()
+	})
 }
 
-func (r *reader) transactionParts(what string) int {
-	at := r.off
-	n := r.count(what, 12)
-	if n > MaxTransactionParts {
-		r.setErr(invalid("a transaction may have at most "+utoa(MaxTransactionParts)+" "+what, at))
-		return 0
+func (c *coder) transactionParts[T any](list *[]T, what string, element func(*T)) *coder {
+	at := c.in.off
+	n := c.count(len(*list), what, 12)
+	if c.checking() && n > MaxTransactionParts {
+		c.in.fail = invalid("a transaction may have at most "+utoa(MaxTransactionParts)+" "+what, at)
+		return c
 	}
-	return n
+	return c.elements(list, n, element)
 }
 
 // ResolveTransaction aborts a producer's transaction unless it has committed (9043). A CommitTransaction of that producer that arrives
@@ -170,15 +143,13 @@ type ResolveTransaction struct {
 func (*ResolveTransaction) Code() Code { return CodeResolveTransaction }
 
 // Append encodes the body.
-func (q *ResolveTransaction) Append(dst []byte) []byte {
-	return q.Producer.append(appendName(dst, q.ID))
-}
+func (q *ResolveTransaction) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *ResolveTransaction) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = ResolveTransaction{ID: r.name("transactional id"), Producer: r.transactionProducer()}
-	return r.err()
+func (q *ResolveTransaction) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ResolveTransaction) layout(c *coder) *coder {
+	return c.name(&q.ID, "transactional id").producer(&q.Producer)
 }
 
 // TransactionOutcome says how a transaction has ended.
@@ -210,16 +181,12 @@ type TransactionResult struct {
 }
 
 // Append encodes the payload.
-func (t *TransactionResult) Append(dst []byte) []byte {
-	return t.Refusal.append(t.Next.append(appendBool(append(dst, byte(t.Outcome)), t.Duplicate)))
-}
+func (t *TransactionResult) Append(dst []byte) []byte { return t.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (t *TransactionResult) Decode(src []byte) error {
-	r := reader{b: src}
-	*t = TransactionResult{TransactionOutcome(r.u8()), r.bool(), r.transactionProducer(), r.refusal()}
-	if t.Outcome < OutcomeCommitted || t.Outcome > OutcomeExpired {
-		r.unknown("transaction outcome", 0, uint8(t.Outcome))
-	}
-	return r.err()
+func (t *TransactionResult) Decode(src []byte) error { return t.layout(decoder(t, src)).err() }
+
+func (t *TransactionResult) layout(c *coder) *coder {
+	c.u8(&t.Outcome).bool(&t.Duplicate).producer(&t.Next).refusal(&t.Refusal)
+	return c.inRange(&t.Outcome, "transaction outcome", OutcomeCommitted, OutcomeExpired, 0)
 }

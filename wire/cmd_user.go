@@ -9,14 +9,12 @@ type GetUser struct {
 func (*GetUser) Code() Code { return CodeGetUser }
 
 // Append encodes the body.
-func (c *GetUser) Append(dst []byte) []byte { return c.User.Append(dst) }
+func (q *GetUser) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *GetUser) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = GetUser{User: r.ident("user id")}
-	return r.err()
-}
+func (q *GetUser) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *GetUser) layout(c *coder) *coder { return c.ident(&q.User, "user id") }
 
 // GetUsers requests all users (32). Reply: Users.
 type GetUsers struct{}
@@ -39,14 +37,10 @@ type DeleteUser struct {
 func (*DeleteUser) Code() Code { return CodeDeleteUser }
 
 // Append encodes the body.
-func (c *DeleteUser) Append(dst []byte) []byte { return c.User.Append(dst) }
+func (c *DeleteUser) Append(dst []byte) []byte { return (*GetUser)(c).Append(dst) }
 
 // Decode reads the body.
-func (c *DeleteUser) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = DeleteUser{User: r.ident("user id")}
-	return r.err()
-}
+func (c *DeleteUser) Decode(src []byte) error { return (*GetUser)(c).Decode(src) }
 
 // UserStatus determines whether a user may log in.
 type UserStatus uint8
@@ -81,34 +75,21 @@ type CreateUser struct {
 func (*CreateUser) Code() Code { return CodeCreateUser }
 
 // Append encodes the body.
-func (c *CreateUser) Append(dst []byte) []byte {
-	dst = appendName(appendName(dst, c.Username), c.Password)
-	dst = appendOptionalPermissions(append(dst, byte(c.Status)), c.Permissions)
-	return c.Options.Append(dst)
-}
+func (q *CreateUser) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *CreateUser) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = CreateUser{
-		Username: r.name("user name"), Password: r.secret("password"), Status: UserStatus(r.u8()),
-		Permissions: r.optionalPermissions(), Options: r.optionsRest(),
-	}
-	return r.err()
+func (q *CreateUser) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *CreateUser) layout(c *coder) *coder {
+	c.name(&q.Username, "user name").secret(&q.Password, "password").u8(&q.Status)
+	return c.optionalPermissions(&q.Permissions).optionsRest(&q.Options)
 }
 
-func appendOptionalPermissions(dst []byte, p *Permissions) []byte {
-	if p == nil {
-		return append(dst, 0)
+func (c *coder) optionalPermissions(p **Permissions) *coder {
+	if c.strictlyFlagged(p) {
+		c.permissions32(*p)
 	}
-	return appendPermissions32(append(dst, 1), p)
-}
-
-func (r *reader) optionalPermissions() *Permissions {
-	if r.u8() != 1 {
-		return nil
-	}
-	return r.permissions32()
+	return c
 }
 
 // UpdateUser renames a user or changes its status (35). Reply: Empty.
@@ -123,35 +104,20 @@ type UpdateUser struct {
 func (*UpdateUser) Code() Code { return CodeUpdateUser }
 
 // Append encodes the body.
-func (c *UpdateUser) Append(dst []byte) []byte {
-	dst = c.User.Append(dst)
-	if c.Username != nil {
-		dst = appendName(append(dst, 1), *c.Username)
-	} else {
-		dst = append(dst, 0)
-	}
-	if c.Status != nil {
-		dst = append(dst, 1, byte(*c.Status))
-	} else {
-		dst = append(dst, 0)
-	}
-	return c.Options.Append(dst)
-}
+func (q *UpdateUser) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *UpdateUser) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = UpdateUser{User: r.ident("user id")}
-	if r.u8() == 1 {
-		s := r.name("user name")
-		c.Username = &s
+func (q *UpdateUser) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *UpdateUser) layout(c *coder) *coder {
+	c.ident(&q.User, "user id")
+	if c.strictlyFlagged(&q.Username) {
+		c.name(q.Username, "user name")
 	}
-	if r.u8() == 1 {
-		s := UserStatus(r.u8())
-		c.Status = &s
+	if c.strictlyFlagged(&q.Status) {
+		c.u8(q.Status)
 	}
-	c.Options = r.optionsRest()
-	return r.err()
+	return c.optionsRest(&q.Options)
 }
 
 // UpdatePermissions replaces the permissions of a user (36). Reply: Empty.
@@ -164,15 +130,13 @@ type UpdatePermissions struct {
 func (*UpdatePermissions) Code() Code { return CodeUpdatePermissions }
 
 // Append encodes the body.
-func (c *UpdatePermissions) Append(dst []byte) []byte {
-	return appendOptionalPermissions(c.User.Append(dst), c.Permissions)
-}
+func (q *UpdatePermissions) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *UpdatePermissions) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = UpdatePermissions{User: r.ident("user id"), Permissions: r.optionalPermissions()}
-	return r.err()
+func (q *UpdatePermissions) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *UpdatePermissions) layout(c *coder) *coder {
+	return c.ident(&q.User, "user id").optionalPermissions(&q.Permissions)
 }
 
 // ChangePassword sets a new password (37). Reply: Empty.
@@ -186,15 +150,13 @@ type ChangePassword struct {
 func (*ChangePassword) Code() Code { return CodeChangePassword }
 
 // Append encodes the body.
-func (c *ChangePassword) Append(dst []byte) []byte {
-	return appendName(appendName(c.User.Append(dst), c.CurrentPassword), c.NewPassword)
-}
+func (q *ChangePassword) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (c *ChangePassword) Decode(src []byte) error {
-	r := reader{b: src}
-	*c = ChangePassword{User: r.ident("user id"), CurrentPassword: r.secret("current password"), NewPassword: r.secret("new password")}
-	return r.err()
+func (q *ChangePassword) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *ChangePassword) layout(c *coder) *coder {
+	return c.ident(&q.User, "user id").secret(&q.CurrentPassword, "current password").secret(&q.NewPassword, "new password")
 }
 
 // User is a user entry.
@@ -216,15 +178,10 @@ func (u *User) External() bool {
 }
 
 // Append encodes the entry.
-func (u *User) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, u.ID)
-	dst = le.AppendUint64(dst, u.CreatedAt)
-	dst = appendName(append(dst, byte(u.Status)), u.Username)
-	return u.Options.append32(dst)
-}
+func (u *User) Append(dst []byte) []byte { return u.layout(encoder(dst)).out }
 
-func (u *User) decode(r *reader) {
-	*u = User{ID: r.u32(), CreatedAt: r.u64(), Status: UserStatus(r.u8()), Username: r.name("user name"), Options: r.options32()}
+func (u *User) layout(c *coder) *coder {
+	return c.u32(&u.ID).u64(&u.CreatedAt).u8(&u.Status).name(&u.Username, "user name").options32(&u.Options)
 }
 
 // UserDetails is the reply to GetUser and CreateUser.
@@ -234,25 +191,17 @@ type UserDetails struct {
 }
 
 // Append encodes the payload.
-func (u *UserDetails) Append(dst []byte) []byte {
-	dst = u.User.Append(dst)
-	if u.Permissions == nil {
-		return append(dst, 0, 0, 0, 0)
-	}
-	return appendPermissions32(append(dst, 1), u.Permissions)
-}
+func (u *UserDetails) Append(dst []byte) []byte { return u.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (u *UserDetails) Decode(src []byte) error {
-	r := reader{b: src}
-	*u = UserDetails{}
-	u.decode(&r)
-	if r.u8() == 0 {
-		r.take("permissions padding", 3)
-	} else {
-		u.Permissions = r.permissions32()
+func (u *UserDetails) Decode(src []byte) error { return u.layout(decoder(u, src)).err() }
+
+func (u *UserDetails) layout(c *coder) *coder {
+	u.User.layout(c)
+	if c.flagged(&u.Permissions) {
+		return c.permissions32(u.Permissions)
 	}
-	return r.err()
+	return c.padding(3, "permissions padding")
 }
 
 // Users is the reply to GetUsers.
@@ -261,23 +210,9 @@ type Users struct {
 }
 
 // Append encodes the payload.
-func (u *Users) Append(dst []byte) []byte {
-	for i := range u.Users {
-		dst = u.Users[i].Append(dst)
-	}
-	return dst
-}
+func (u *Users) Append(dst []byte) []byte { return u.layout(encoder(dst)).out }
 
 // Decode reads the payload.
-func (u *Users) Decode(src []byte) error {
-	u.Users = nil
-	for r := (reader{b: src}); r.left() > 0; {
-		var e User
-		e.decode(&r)
-		if r.fail != nil {
-			return r.fail
-		}
-		u.Users = append(u.Users, e)
-	}
-	return nil
-}
+func (u *Users) Decode(src []byte) error { return u.layout(decoder(u, src)).err() }
+
+func (u *Users) layout(c *coder) *coder { return c.untilEnd(&u.Users, func(e *User) { e.layout(c) }) }

@@ -11,14 +11,10 @@ type GetUserTokens struct {
 func (*GetUserTokens) Code() Code { return CodeGetUserTokens }
 
 // Append encodes the body.
-func (q *GetUserTokens) Append(dst []byte) []byte { return q.User.Append(dst) }
+func (q *GetUserTokens) Append(dst []byte) []byte { return (*GetUser)(q).Append(dst) }
 
 // Decode reads the body.
-func (q *GetUserTokens) Decode(src []byte) error {
-	r := reader{b: src}
-	*q = GetUserTokens{User: r.ident("user id")}
-	return r.err()
-}
+func (q *GetUserTokens) Decode(src []byte) error { return (*GetUser)(q).Decode(src) }
 
 // DeleteUserTokens deletes all personal access tokens of a user in one step, and ends their sessions (9067). Reply: AccessChange.
 //
@@ -31,18 +27,14 @@ type DeleteUserTokens struct {
 func (*DeleteUserTokens) Code() Code { return CodeDeleteUserTokens }
 
 // Append encodes the body.
-func (q *DeleteUserTokens) Append(dst []byte) []byte {
-	if q.User == nil {
-		return append(dst, 0)
-	}
-	return q.User.Append(append(dst, 1))
-}
+func (q *DeleteUserTokens) Append(dst []byte) []byte { return q.layout(encoder(dst)).out }
 
 // Decode reads the body.
-func (q *DeleteUserTokens) Decode(src []byte) error {
-	r := reader{b: src}
-	if q.User = nil; r.bool() {
-		q.User = new(r.ident("user id"))
+func (q *DeleteUserTokens) Decode(src []byte) error { return q.layout(decoder(q, src)).err() }
+
+func (q *DeleteUserTokens) layout(c *coder) *coder {
+	if c.flagged(&q.User) {
+		c.ident(q.User, "user id")
 	}
-	return r.err()
+	return c
 }

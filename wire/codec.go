@@ -2,9 +2,6 @@ package wire
 
 import (
 	"encoding/binary"
-	"maps"
-	"math"
-	"slices"
 	"unicode/utf8"
 	"unsafe"
 )
@@ -88,8 +85,6 @@ func (r *reader) u128() U128 {
 	}
 	return GetU128(b)
 }
-
-func (r *reader) f32() float32 { return math.Float32frombits(r.u32()) }
 
 // text turns bytes into a string, checking UTF-8; off is where they start.
 func (r *reader) text(b []byte, what string, off int) string {
@@ -203,24 +198,6 @@ func appendSized(dst []byte, enc func([]byte) []byte) []byte {
 	dst = enc(dst)
 	le.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	return dst
-}
-
-// appendConfigMap encodes a list of (name str32, value str32), sorted by name.
-func appendConfigMap(dst []byte, configs map[string]string) []byte {
-	return appendEach(dst, slices.Sorted(maps.Keys(configs)), func(dst []byte, name string) []byte {
-		return appendTexts(dst, name, configs[name])
-	})
-}
-
-func (r *reader) configMap() (configs map[string]string) {
-	for range r.count("configs", 8) {
-		if configs == nil {
-			configs = map[string]string{}
-		}
-		name := r.str32("config name")
-		configs[name] = r.str32("config value")
-	}
-	return configs
 }
 
 func allZero(b []byte) bool {

@@ -57,6 +57,11 @@ func (r *reader) consumerUpTo(last ConsumerKind) Consumer {
 	return Consumer{Kind: kind, ID: r.ident("consumer id")}
 }
 
+// offsetConsumer is a consumer of any kind that can store offsets.
+func (c *coder) offsetConsumer(v *Consumer) *coder {
+	return c.enum(&v.Kind, "consumer kind", ConsumerSingle, ConsumerExternalGroup).ident(&v.ID, "consumer id")
+}
+
 // OptionalPartition is a partition ID that may be unspecified.
 type OptionalPartition struct {
 	ID    uint32
@@ -84,4 +89,13 @@ func (r *reader) optionalPartition() OptionalPartition {
 		id = 0
 	}
 	return OptionalPartition{ID: id, Given: given}
+}
+
+func (c *coder) optionalPartition(p *OptionalPartition) *coder {
+	if c.decoding {
+		*p = c.in.optionalPartition()
+	} else {
+		c.out = p.Append(c.out)
+	}
+	return c
 }

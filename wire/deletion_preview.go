@@ -29,32 +29,3 @@ type Deletion struct {
 	// Compacts means that compaction begins, or deletes sooner. What it deletes is not counted.
 	Compacts bool
 }
-
-func appendPreview(dst []byte, p *Preview) []byte {
-	if p == nil {
-		return dst
-	}
-	return appendStr32(appendBool(dst, p.Mirror), p.Queue)
-}
-
-func readPreview(r *reader) *Preview {
-	if r.left() == 0 {
-		return nil
-	}
-	return &Preview{r.bool(), r.str32("queue name")}
-}
-
-func appendDeletion(dst []byte, d *Deletion) []byte {
-	if d == nil {
-		return dst
-	}
-	dst = appendU64s(dst, d.Stored, d.Records, d.Bytes, d.Later)
-	return appendBool(le.AppendUint32(le.AppendUint32(dst, d.Emptied), d.Unknown), d.Compacts)
-}
-
-func readDeletion(r *reader) *Deletion {
-	if r.left() == 0 {
-		return nil
-	}
-	return &Deletion{r.u64(), r.u64(), r.u64(), r.u64(), r.u32(), r.u32(), r.bool()}
-}

@@ -54,46 +54,19 @@ func (a *Affected) Commands() []AdvisedCommand {
 	return a.Advice.Commands
 }
 
-func (a *Affected) names() []*string {
-	return []*string{&a.Node, &a.Topic, &a.Group, &a.IggyGroup, &a.Queue, &a.Mirror, &a.User}
+func (c *coder) diagnosis(d *Diagnosis) {
+	c.str32(&d.Kind, "kind").bool(&d.Failure).str32(&d.Summary, "summary").u32(&d.Count).records(&d.Affected, "affected objects", c.affected)
 }
 
-func appendDiagnosis(dst []byte, d *Diagnosis) []byte {
-	dst = le.AppendUint32(appendStr32(appendBool(appendStr32(dst, d.Kind), d.Failure), d.Summary), d.Count)
-	return appendRecords(dst, d.Affected, func(dst []byte, a *Affected) []byte {
-		dst = le.AppendUint64(appendStr32(appendStr32(dst, a.Text), a.NextStep), a.Since)
-		for _, name := range a.names() {
-			dst = appendStr32(dst, *name)
-		}
-		dst = le.AppendUint32(le.AppendUint32(dst, a.StreamID), a.TopicID)
-		dst = appendOptionalRecord(dst, a.Partition, func(dst []byte, id *uint32) []byte { return le.AppendUint32(dst, *id) })
-		dst = appendOptionalRecord(dst, a.Offset, func(dst []byte, offset *uint64) []byte { return le.AppendUint64(dst, *offset) })
-		if len(a.Commands()) == 0 {
-			return dst
-		}
-		return appendRecords(dst, a.Commands(), func(dst []byte, c *AdvisedCommand) []byte {
-			return appendEach(appendBool(dst, c.CanLoseRecords), c.Args, appendStr32)
-		})
-	})
-}
-
-func readDiagnosis(r *reader) Diagnosis {
-	return Diagnosis{r.str32("kind"), r.bool(), r.str32("summary"), r.u32(), readRecords(r, "affected objects", readAffected)}
-}
-
-func readAffected(r *reader) Affected {
-	a := Affected{Text: r.str32("text"), NextStep: r.str32("next step"), Since: r.u64()}
-	for _, name := range a.names() {
-		*name = r.str32("name")
+func (c *coder) affected(a *Affected) {
+	c.str32(&a.Text, "text").str32(&a.NextStep, "next step").u64(&a.Since)
+	for _, name := range []*string{&a.Node, &a.Topic, &a.Group, &a.IggyGroup, &a.Queue, &a.Mirror, &a.User} {
+		c.str32(name, "name")
 	}
-	a.StreamID, a.TopicID = r.u32(), r.u32()
-	a.Partition, a.Offset = readOptionalRecord(r, "partition", (*reader).u32), readOptionalRecord(r, "offset", (*reader).u64)
-	if r.left() > 0 {
-		a.Advice = &Advice{readRecords(r, "commands", readAdvisedCommand)}
+	c.u32(&a.StreamID, &a.TopicID)
+	c.optionalRecord(&a.Partition, "partition", func(id *uint32) { c.u32(id) })
+	c.optionalRecord(&a.Offset, "offset", func(offset *uint64) { c.u64(offset) })
+	if c.allocate(&a.Advice, c.optional(len(a.Commands()) > 0)) {
+		c.records(&a.Advice.Commands, "commands", func(e *AdvisedCommand) { c.bool(&e.CanLoseRecords).texts(&e.Args, "arguments") })
 	}
-	return a
-}
-
-func readAdvisedCommand(r *reader) AdvisedCommand {
-	return AdvisedCommand{CanLoseRecords: r.bool(), Args: r.texts("arguments")}
 }

@@ -75,9 +75,6 @@ func (o Options) Append(dst []byte) []byte {
 
 func compareOptions(a, b Option) int { return strings.Compare(a.Key, b.Key) }
 
-// append32 encodes the block with its u32 byte length in front.
-func (o Options) append32(dst []byte) []byte { return appendSized(dst, o.Append) }
-
 // Decode reads a whole block. It returns ErrOptionsBlockTooLarge for more than MaxOptions entries or MaxOptionsSize bytes.
 func (o *Options) Decode(src []byte) error {
 	r := reader{b: src}
@@ -85,16 +82,26 @@ func (o *Options) Decode(src []byte) error {
 	return r.err()
 }
 
-// optionsRest reads a block that fills the rest of the payload.
-func (r *reader) optionsRest() Options {
-	base := r.off
-	return r.optionsAt(r.rest(), base)
+// optionsRest is a block that fills the rest of the payload.
+func (c *coder) optionsRest(o *Options) *coder {
+	if c.decoding {
+		base := c.in.off
+		*o = c.in.optionsAt(c.in.rest(), base)
+	} else {
+		c.out = o.Append(c.out)
+	}
+	return c
 }
 
-// options32 reads a block with a u32 byte length in front.
-func (r *reader) options32() Options {
-	b := r.bytes32("options block")
-	return r.optionsAt(b, r.off-len(b))
+// options32 is a block with a u32 byte length in front.
+func (c *coder) options32(o *Options) *coder {
+	if c.decoding {
+		b := c.in.bytes32("options block")
+		*o = c.in.optionsAt(b, c.in.off-len(b))
+	} else {
+		c.out = appendSized(c.out, o.Append)
+	}
+	return c
 }
 
 func (r *reader) options(src []byte) Options { return r.optionsAt(src, 0) }

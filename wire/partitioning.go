@@ -102,3 +102,12 @@ func (r *reader) partitioning() Partitioning {
 	}
 	return p
 }
+
+func (c *coder) partitioning(p *Partitioning) *coder {
+	if c.decoding {
+		*p = c.in.partitioning()
+	} else {
+		c.out = p.Append(c.out)
+	}
+	return c
+}

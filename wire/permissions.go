@@ -149,21 +149,17 @@ func (p *Permissions) decode(r *reader) {
 	}
 }
 
-// appendPermissions32 encodes the grants with their u32 byte length in front.
-func appendPermissions32(dst []byte, p *Permissions) []byte { return appendSized(dst, p.Append) }
-
-// permissions32 reads a u32 length and grants of exactly that length.
-func (r *reader) permissions32() *Permissions {
-	at := r.off
-	n := r.u32()
-	start := r.off
-	p := new(Permissions)
-	p.decode(r)
-	if r.fail == nil && uint64(r.off-start) != uint64(n) {
-		r.fail = invalid("permissions length mismatch: header says "+utoa(uint64(n))+", decoded "+utoa(uint64(r.off-start)), at)
+// permissions32 is a u32 length and grants of exactly that length.
+func (c *coder) permissions32(p *Permissions) *coder {
+	if !c.decoding {
+		c.out = appendSized(c.out, p.Append)
+		return c
 	}
-	if r.fail != nil {
-		return nil
+	at := c.in.off
+	n := uint64(c.in.u32())
+	p.decode(&c.in)
+	if size := uint64(c.in.off - at - 4); c.checking() && size != n {
+		c.in.fail = invalid("permissions length mismatch: header says "+utoa(n)+", decoded "+utoa(size), at)
 	}
-	return p
+	return c
 }

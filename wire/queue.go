@@ -126,52 +126,24 @@ func (s *QueueStatus) Total() (total QueueCounts, complete bool) {
 	return total, complete
 }
 
-// appendQueueStatus encodes:
+// queueStatus is:
 //
 //	name str32, stream id and topic id u32, stream, topic and owner str32, list of (config str32, value str32),
 //	partitions: records of (id u32, unavailable u8, start, end, backlog, locked, delayed, dead, oldest age, redelivered and
 //	dead-lettered u64, problem str32, skipped and trimmed u64 unless both are 0 and nothing follows,
 //	and if they are known idle ms, next due ms, scheduled, blocked and blocked ms u64), holder id u32
-func appendQueueStatus(dst []byte, s *QueueStatus) []byte {
-	dst = le.AppendUint32(le.AppendUint32(appendStr32(dst, s.Name), s.StreamID), s.TopicID)
-	dst = appendConfigMap(appendTexts(dst, s.Stream, s.Topic, s.Owner), s.Configs)
-	dst = appendRecords(dst, s.Partitions, func(dst []byte, p *QueuePartition) []byte {
-		dst = appendBool(le.AppendUint32(dst, p.ID), p.Unavailable)
-		for _, n := range [...]uint64{p.Start, p.End, p.Backlog, p.Locked, p.Delayed, p.Dead, p.OldestAgeMillis, p.Redelivered, p.DeadLettered} {
-			dst = le.AppendUint64(dst, n)
+func (c *coder) queueStatus(s *QueueStatus) {
+	c.str32(&s.Name, "queue name").u32(&s.StreamID, &s.TopicID).str32(&s.Stream, "stream name").str32(&s.Topic, "topic name")
+	c.str32(&s.Owner, "owner").configMap(&s.Configs).records(&s.Partitions, "partitions", func(p *QueuePartition) {
+		c.u32(&p.ID).bool(&p.Unavailable).u64(&p.Start, &p.End, &p.Backlog, &p.Locked, &p.Delayed, &p.Dead)
+		c.u64(&p.OldestAgeMillis, &p.Redelivered, &p.DeadLettered).str32(&p.Problem, "problem")
+		a := &p.Activity
+		if c.optional(p.Skipped != 0 || p.Trimmed != 0 || a.Known) {
+			c.u64(&p.Skipped, &p.Trimmed)
 		}
-		dst = appendStr32(dst, p.Problem)
-		a := p.Activity
-		if p.Skipped != 0 || p.Trimmed != 0 || a.Known {
-			dst = le.AppendUint64(le.AppendUint64(dst, p.Skipped), p.Trimmed)
+		if c.optional(a.Known) {
+			c.set(&a.Known, true).u64(&a.IdleMillis, &a.NextDueMillis, &a.Scheduled, &a.Blocked, &a.BlockedMillis)
 		}
-		if a.Known {
-			for _, n := range [...]uint64{a.IdleMillis, a.NextDueMillis, a.Scheduled, a.Blocked, a.BlockedMillis} {
-				dst = le.AppendUint64(dst, n)
-			}
-		}
-		return dst
 	})
-	return le.AppendUint32(dst, s.HolderID)
-}
-
-func readQueueStatus(r *reader) QueueStatus {
-	return QueueStatus{
-		Name: r.str32("queue name"), StreamID: r.u32(), TopicID: r.u32(), Stream: r.str32("stream name"), Topic: r.str32("topic name"),
-		Owner: r.str32("owner"), Configs: r.configMap(),
-		Partitions: readRecords(r, "partitions", func(r *reader) QueuePartition {
-			p := QueuePartition{
-				ID: r.u32(), Unavailable: r.bool(), Start: r.u64(), End: r.u64(),
-				QueueCounts: QueueCounts{r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), 0, 0}, Problem: r.str32("problem"),
-			}
-			if r.left() > 0 {
-				p.Skipped, p.Trimmed = r.u64(), r.u64()
-			}
-			if r.left() > 0 {
-				p.Activity = QueueActivity{true, r.u64(), r.u64(), r.u64(), r.u64(), r.u64()}
-			}
-			return p
-		}),
-		HolderID: r.u32(),
-	}
+	c.u32(&s.HolderID)
 }

@@ -32,15 +32,3 @@ type QueuePrimary struct {
 	Name       string
 	Partitions []uint32
 }
-
-func (p *QueuePrimaries) append(dst []byte) []byte {
-	return appendEach(le.AppendUint64(dst, p.ID), p.Nodes, func(dst []byte, n QueuePrimary) []byte {
-		return appendEach(appendStr32(dst, n.Name), n.Partitions, le.AppendUint32)
-	})
-}
-
-func (r *reader) queuePrimaries() *QueuePrimaries {
-	return &QueuePrimaries{r.u64(), readEach(r, "primaries", 8, func() QueuePrimary {
-		return QueuePrimary{r.str32("node name"), readEach(r, "partitions", 4, r.u32)}
-	})}
-}

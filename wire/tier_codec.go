@@ -1,43 +1,20 @@
 package wire
 
-// appendTierUsage encodes:
+// tierUsage is:
 //
 //	local bytes, remote bytes, objects, pending bytes and pending age u64
-func appendTierUsage(dst []byte, u TierUsage) []byte {
-	return appendU64s(dst, u.LocalBytes, u.RemoteBytes, u.Objects, u.PendingBytes, u.PendingAge)
+func (c *coder) tierUsage(u *TierUsage) *coder {
+	return c.u64(&u.LocalBytes, &u.RemoteBytes, &u.Objects, &u.PendingBytes, &u.PendingAge)
 }
 
-func readTierUsage(r *reader) TierUsage {
-	return TierUsage{r.u64(), r.u64(), r.u64(), r.u64(), r.u64()}
-}
-
-// appendTieredTopic encodes:
+// layout is:
 //
 //	stream id and topic id u32, stream, topic and Kafka name str32, enabled and paused u8, partitions and unavailable ones u32, usage,
 //	error str32, partitions: records of (id u32, known u8, start, local start, uploaded end and end u64, usage, error str32)
-func appendTieredTopic(dst []byte, t *TieredTopic) []byte {
-	dst = appendTexts(le.AppendUint32(le.AppendUint32(dst, t.StreamID), t.TopicID), t.Stream, t.Topic, t.KafkaName)
-	dst = le.AppendUint32(le.AppendUint32(appendBool(appendBool(dst, t.Enabled), t.Paused), t.PartitionsCount), t.Unavailable)
-	dst = appendStr32(appendTierUsage(dst, t.TierUsage), t.Error)
-	return appendRecords(dst, t.Partitions, func(dst []byte, p *TieredPartition) []byte {
-		dst = appendU64s(appendBool(le.AppendUint32(dst, p.ID), p.Known), p.Start, p.LocalStart, p.UploadedEnd, p.End)
-		return appendStr32(appendTierUsage(dst, p.TierUsage), p.Error)
+func (t *TieredTopic) layout(c *coder) *coder {
+	c.u32(&t.StreamID, &t.TopicID).str32(&t.Stream, "stream name").str32(&t.Topic, "topic name").str32(&t.KafkaName, "Kafka name")
+	c.bool(&t.Enabled, &t.Paused).u32(&t.PartitionsCount, &t.Unavailable).tierUsage(&t.TierUsage).str32(&t.Error, "error")
+	return c.records(&t.Partitions, "partitions", func(p *TieredPartition) {
+		c.u32(&p.ID).bool(&p.Known).u64(&p.Start, &p.LocalStart, &p.UploadedEnd, &p.End).tierUsage(&p.TierUsage).str32(&p.Error, "error")
 	})
-}
-
-func readTieredTopic(r *reader) TieredTopic {
-	return TieredTopic{
-		StreamID: r.u32(), TopicID: r.u32(), Stream: r.str32("stream name"), Topic: r.str32("topic name"), KafkaName: r.str32("Kafka name"),
-		Enabled: r.bool(), Paused: r.bool(), PartitionsCount: r.u32(), Unavailable: r.u32(), TierUsage: readTierUsage(r), Error: r.str32("error"),
-		Partitions: readRecords(r, "partitions", func(r *reader) TieredPartition {
-			return TieredPartition{r.u32(), r.bool(), r.u64(), r.u64(), r.u64(), r.u64(), readTierUsage(r), r.str32("error")}
-		}),
-	}
-}
-
-func appendU64s(dst []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		dst = le.AppendUint64(dst, n)
-	}
-	return dst
 }

@@ -10,28 +10,28 @@ import (
 )
 
 func TestVectorPrimitives(t *testing.T) {
-	type coder struct {
+	type primitive struct {
 		encode func() []byte
 		decode func(*reader) any
 		want   any
 	}
-	name := func(s string) coder {
-		return coder{func() []byte { return appendName(nil, s) }, func(r *reader) any { return r.name("name") }, s}
+	name := func(s string) primitive {
+		return primitive{func() []byte { return appendName(nil, s) }, func(r *reader) any { return r.name("name") }, s}
 	}
-	ident := func(i Identifier) coder {
-		return coder{func() []byte { return i.Append(nil) }, func(r *reader) any { return r.ident("id") }, i}
+	ident := func(i Identifier) primitive {
+		return primitive{func() []byte { return i.Append(nil) }, func(r *reader) any { return r.ident("id") }, i}
 	}
-	consumer := func(c Consumer) coder {
-		return coder{func() []byte { return c.Append(nil) }, func(r *reader) any { return r.consumer() }, c}
+	consumer := func(c Consumer) primitive {
+		return primitive{func() []byte { return c.Append(nil) }, func(r *reader) any { return r.consumer() }, c}
 	}
-	partitioning := func(p Partitioning) coder {
-		return coder{func() []byte { return p.Append(nil) }, func(r *reader) any { return r.partitioning() }, p}
+	partitioning := func(p Partitioning) primitive {
+		return primitive{func() []byte { return p.Append(nil) }, func(r *reader) any { return r.partitioning() }, p}
 	}
-	strategy := func(p PollingStrategy) coder {
-		return coder{func() []byte { return p.Append(nil) }, func(r *reader) any { return r.strategy() }, p}
+	strategy := func(p PollingStrategy) primitive {
+		return primitive{func() []byte { return p.Append(nil) }, func(r *reader) any { return r.strategy() }, p}
 	}
-	permissions := func(p *Permissions) coder {
-		return coder{func() []byte { return p.Append(nil) }, func(r *reader) any {
+	permissions := func(p *Permissions) primitive {
+		return primitive{func() []byte { return p.Append(nil) }, func(r *reader) any {
 			q := new(Permissions)
 			q.decode(r)
 			return q
@@ -44,7 +44,7 @@ func TestVectorPrimitives(t *testing.T) {
 	node := &Node{"node-0", "127.0.0.1", 8090, 8091, 8092, 8093, RoleLeader, StatusHealthy}
 	version := ClientVersion{11264, "rust-sdk", "0.11.0"}
 	x255 := string(bytes.Repeat([]byte("x"), 255))
-	coders := map[string]coder{
+	coders := map[string]primitive{
 		"name_short":                 name("a"),
 		"name_utf8":                  name("żółw"),
 		"name_max_255":               name(x255),
@@ -71,7 +71,11 @@ func TestVectorPrimitives(t *testing.T) {
 		},
 		"options_two": {
 			func() []byte { return optionsTwo().Append(nil) },
-			func(r *reader) any { return r.optionsRest() }, optionsTwo(),
+			func(r *reader) any {
+				var o Options
+				readLayout(r, func(c *coder) *coder { return c.optionsRest(&o) })
+				return o
+			}, optionsTwo(),
 		},
 		"permissions_global_only": permissions(&Permissions{Global: vectorGlobal()}),
 		"permissions_two_streams": permissions(vectorPermissions()),
@@ -79,7 +83,7 @@ func TestVectorPrimitives(t *testing.T) {
 			func() []byte { return version.Append(nil) },
 			func(r *reader) any {
 				var c ClientVersion
-				c.decode(r)
+				readLayout(r, c.layout)
 				return c
 			}, version,
 		},
@@ -87,7 +91,7 @@ func TestVectorPrimitives(t *testing.T) {
 			func() []byte { return node.Append(nil) },
 			func(r *reader) any {
 				n := new(Node)
-				n.decode(r)
+				readLayout(r, n.layout)
 				return n
 			}, node,
 		},
@@ -169,4 +173,9 @@ func testConstant(t *testing.T, v vector, b []byte) {
 			t.Errorf("unpacked %d %d %d", s, tp, p)
 		}
 	}
+}
+
+// readLayout decodes with a layout, and advances r.
+func readLayout(r *reader, layout func(*coder) *coder) {
+	*r = layout(&coder{decoding: true, in: *r}).in
 }

@@ -48,22 +48,12 @@ type ClientVersion struct {
 }
 
 // Append encodes the block.
-func (c ClientVersion) Append(dst []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(c.Protocol))
-	dst = appendName(dst, c.SDKName)
-	return appendName(dst, c.SDKVersion)
-}
+func (v ClientVersion) Append(dst []byte) []byte { return v.layout(encoder(dst)).out }
 
 // Decode reads the block from the start of a login body, so that a server can
 // check it before anything else.
-func (c *ClientVersion) Decode(src []byte) error {
-	r := reader{b: src}
-	c.decode(&r)
-	return r.err()
-}
+func (v *ClientVersion) Decode(src []byte) error { return v.layout(decoder(v, src)).err() }
 
-func (c *ClientVersion) decode(r *reader) {
-	c.Protocol = Version(r.u32())
-	c.SDKName = r.name("sdk name")
-	c.SDKVersion = r.name("sdk version")
+func (v *ClientVersion) layout(c *coder) *coder {
+	return c.u32(&v.Protocol).name(&v.SDKName, "sdk name").name(&v.SDKVersion, "sdk version")
 }
