@@ -37,11 +37,6 @@ const HeaderDeliverAt = "deliver-at"
 // MaxScheduleDelay limits [HeaderDeliverAt].
 const MaxScheduleDelay = 400 * 24 * time.Hour
 
-// MaxDeliveryDelay limits [HeaderDeliverAt] on a server before release 0.7.0.
-//
-// Deprecated: Use [MaxScheduleDelay].
-const MaxDeliveryDelay = 30 * 24 * time.Hour
-
 // QueueStatus describes a queue on one topic. A queue's name and configs are cluster-wide: it can subscribe to several topics.
 type QueueStatus struct {
 	Name              string
