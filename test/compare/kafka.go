@@ -28,12 +28,8 @@ func fetchJars(ctx context.Context, dir, pom string, flags ...string) (*kafka, e
 		return k, nil
 	}
 	fmt.Fprintln(os.Stderr, "fetching the jars of", pom)
-	cmd := exec.CommandContext(ctx, "mvn", append(flags, "--batch-mode", "--quiet", "--file", pom,
-		"dependency:copy-dependencies", "-DoutputDirectory="+k.jars)...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("mvn: %w\n%s", err, out)
-	}
-	return k, nil
+	flags = append(flags, "--batch-mode", "--quiet", "--file", pom, "dependency:copy-dependencies", "-DoutputDirectory="+k.jars)
+	return k, runCommand(ctx, "mvn", flags...)
 }
 
 // java runs a class of the jars.
