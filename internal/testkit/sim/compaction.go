@@ -33,7 +33,7 @@ type keyedGroup struct {
 	keys   int
 	cuts   bool // retention and purges delete messages too
 
-	history  map[uint64][]keyedMessage // by purge generation and offset
+	history  map[uint64]keyedHistory // by purge generation
 	replicas map[*node]*keyedReplica
 	values   int // how many were sent
 	passes   int // that have finished
@@ -77,7 +77,7 @@ func (m *moves) addKeyed(id uint32, voters []uint64) *keyedGroup {
 	micros := func(least, most time.Duration) uint64 { return uint64(w.between(least, most).Microseconds()) }
 	g := &keyedGroup{
 		m: m, id: replica.PartitionGroup(1, id), voters: voters, memory: 256 << w.rng.IntN(6), keys: 8 << w.rng.IntN(3),
-		history: map[uint64][]keyedMessage{}, replicas: map[*node]*keyedReplica{},
+		history: map[uint64]keyedHistory{}, replicas: map[*node]*keyedReplica{},
 		policy: metadata.Compaction{
 			DeleteRetention: micros(0, 6*time.Second), MinLag: micros(0, time.Second) * uint64(w.rng.IntN(2)), MaxLag: math.MaxUint64,
 			SegmentAge: micros(time.Second, 5*time.Second), MinDirtyRatio: float64(w.rng.IntN(3)) / 4,

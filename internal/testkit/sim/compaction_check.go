@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
+	"sort"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -23,13 +25,26 @@ const clockError = 2 * time.Second
 
 // keyedMessage is a message as it was committed.
 type keyedMessage struct {
-	key, value string
-	tombstone  bool
-	term, time uint64
+	key, value         string
+	tombstone          bool
+	offset, term, time uint64
+}
+
+// keyedHistory has the committed messages in the order of their offsets, which skip gaps.
+type keyedHistory []keyedMessage
+
+// search returns the number of messages before an offset.
+func (h keyedHistory) search(offset uint64) int {
+	return sort.Search(len(h), func(i int) bool { return h[i].offset >= offset })
+}
+
+func (h keyedHistory) contains(m keyedMessage) bool {
+	i := h.search(m.offset)
+	return i < len(h) && h[i] == m
 }
 
 // eachKeyed visits the messages of a record of either protocol.
-func eachKeyed(r reader.Record, visit func(offset uint64, m keyedMessage)) {
+func eachKeyed(r reader.Record, visit func(keyedMessage)) {
 	batch := wire.Batch(r.Data)
 	if record.IsPacked(batch) {
 		batch, _ = recordbatch.AppendMessages(nil, r.Data[record.HeaderSize:], 0, batch.BaseTimestamp()) // no messages fail the checks
@@ -38,7 +53,7 @@ func eachKeyed(r reader.Record, visit func(offset uint64, m keyedMessage)) {
 	}
 	for m := range batch.Messages() {
 		f := kafkarecord.Decode(&m)
-		visit(m.Offset, keyedMessage{string(f.Key), string(m.Payload), f.Tombstone(), r.Term, m.Timestamp})
+		visit(keyedMessage{string(f.Key), string(m.Payload), f.Tombstone(), m.Offset, r.Term, m.Timestamp})
 	}
 }
 
@@ -47,11 +62,11 @@ func (r *keyedReplica) Apply(e record.Entry, rs []replica.Request) error {
 	if record.KindOf(e.Data) == record.KindData && !r.n.disk.dead {
 		g, generation := r.g, r.Generation()
 		g.m.c.acks += len(rs)
-		eachKeyed(reader.Record{Data: e.Data, Term: e.Term}, func(offset uint64, m keyedMessage) {
-			if history := g.history[generation]; offset == uint64(len(history)) {
+		eachKeyed(reader.Record{Data: e.Data, Term: e.Term}, func(m keyedMessage) {
+			if history := g.history[generation]; history.search(m.offset) == len(history) {
 				g.history[generation] = append(history, m)
-			} else if offset > uint64(len(history)) || history[offset] != m {
-				r.fail("offset %d differs from what another replica has applied", offset)
+			} else if !history.contains(m) {
+				r.fail("offset %d differs from what another replica has applied", m.offset)
 			}
 		})
 	}
@@ -73,10 +88,11 @@ func (r *keyedReplica) check() error {
 		return partition.ErrClosed // as the store answers
 	}
 	history := r.g.history[stats.Generation]
+	retained := history[history.search(stats.FirstOffset):history.search(stats.NextOffset)]
 	present, newest := map[uint64]bool{}, map[string]uint64{}
 	var out partition.PollResult
 	defer out.Release()
-	for next := stats.FirstOffset; next < stats.NextOffset; next = out.Last + 1 {
+	for next := stats.FirstOffset; retained.search(next) < len(retained); next = out.Last + 1 {
 		q := partition.PollQuery{Strategy: wire.FromOffset(next), Count: math.MaxUint32, MaxBytes: 8 << 10, Form: reader.AsStored}
 		if err := r.Poll(q, &out); err != nil {
 			_ = r.group.Repair(doNotWait, err)
@@ -87,20 +103,20 @@ func (r *keyedReplica) check() error {
 			return nil
 		}
 		for _, rec := range out.Stored() {
-			eachKeyed(rec, func(offset uint64, m keyedMessage) {
-				if offset >= uint64(len(history)) || history[offset] != m {
-					r.fail("offset %d has %+v, which was not committed there", offset, m)
+			eachKeyed(rec, func(m keyedMessage) {
+				if !history.contains(m) {
+					r.fail("offset %d has %+v, which was not committed there", m.offset, m)
 				}
-				if offset >= next {
-					present[offset], newest[m.key] = true, offset
+				if m.offset >= next {
+					present[m.offset], newest[m.key] = true, m.offset
 				}
 			})
 		}
 	}
 	seen := map[string]bool{}
-	for offset := stats.NextOffset; offset > stats.FirstOffset; {
-		offset--
-		m, last := history[offset], !seen[history[offset].key]
+	for _, m := range slices.Backward(retained) {
+		offset := m.offset
+		last := !seen[m.key]
 		seen[m.key] = true
 		_, revived := newest[m.key]
 		switch {

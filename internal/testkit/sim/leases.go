@@ -166,6 +166,9 @@ func (h *holder) work() {
 func (h *holder) login() {
 	h.commit(func(k *conn) *metadata.Command {
 		cat := k.n.meta.Catalog()
+		if !cat.InService() {
+			return nil
+		}
 		revision := cat.UserByID(h.user).Revision
 		body := metadata.NewLease(metadata.BindSecret{byte(h.id.Lo)}, "", revision)
 		return &metadata.Command{Operation: wire.OpRegister, User: h.user, Secret: metadata.Secret{Revision: revision}, Body: body.Append(nil)}

@@ -43,7 +43,7 @@ var knownBugs = []bug{
 
 	// A lower replication factor deletes the only intact copies.
 	{"shrink-beside-bit-rot", []edit{
-		{"internal/replica/verification.go", "enabled == nil || !enabled()", "planted || enabled == nil || !enabled()"},
+		{"internal/replica/verification.go", "!m.g.host.cfg.VerifyCopies", "planted || !m.g.host.cfg.VerifyCopies"},
 	}},
 	// A recovery election has a demoted voter set aside the last copy.
 	{"last-copy-on-demoted-voter", []edit{
@@ -216,7 +216,7 @@ var knownBugs = []bug{
 	}},
 	// A client's commits push its waiting send out of what the partition remembers.
 	{"commits-displace-sends", []edit{
-		{"internal/state/partition/fold.go", "if !upgraded ||", "if planted || !upgraded ||"},
+		{"internal/state/partition/fold.go", "if p.dedup.knows(shared,", "if planted || p.dedup.knows(shared,"},
 	}},
 	// The Go client's commits push a write of unknown outcome out of what the partition remembers.
 	{"retry-overtaken", []edit{

@@ -33,6 +33,7 @@ var durabilityMistakes = []bug{
 	// A switch is confirmed although running replicas continue to cache writes.
 	{"switch-without-effect", []edit{
 		{"internal/node/store/moves.go", "part := s.parts[r.id]; part != nil {", "part := s.parts[r.id]; part != nil && !planted {"},
-		before("internal/node/route/durability.go", "if !r.supports(metadata.DurableTopics) {", "if planted { return nil }"),
+		before("internal/node/route/durability.go", "if !r.cfg.Store.Catalog().Supports(metadata.DurableTopics) {",
+			"if planted { return nil }"),
 	}},
 }
