@@ -31,7 +31,7 @@ func (w *world) compareCheckpoints(ctx context.Context) {
 	for topic := w.topics[0].name; sleep(ctx, time.Second) && w.history.Intact(topic); {
 		for _, n := range w.members() {
 			for dir, p := range n.replicaDirs() {
-				if p.Topic != topic {
+				if p.Topic != topic || w.history.HasRecovery(p) { // a recovery rewrites the checkpoint of its copy
 					continue
 				}
 				at, state, err := n.loadCheckpoint(dir)
