@@ -86,7 +86,7 @@ type GiveUpOptions struct {
 }
 
 // GiveUpObject turns the offsets of an object that [Client.VerifyTier] has reported into a gap that consumers skip. It cannot be undone.
-// Unless the server confirms the loss, it fails with a [*wire.Refusal]. It needs Whippet 0.4 or later, and is not offered over HTTP.
+// Unless the server confirms the loss, it fails with a [*wire.Refusal]. It is not offered over HTTP.
 func (c *Client) GiveUpObject(ctx context.Context, stream, topic string, partition uint32, object string, o GiveUpOptions) error {
 	req := &wire.GiveUpObject{Stream: ident(stream), Topic: ident(topic), Partition: partition, Object: object, Force: o.Force}
 	reply, err := get(ctx, c, req, new(wire.GivenUpObject))

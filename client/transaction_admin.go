@@ -44,7 +44,7 @@ func (c *Client) AbortTransaction(ctx context.Context, t wire.Transaction) error
 }
 
 // DeleteTransactionalID deletes the idle id that [Client.Transactions] or [Client.DescribeTransaction] has returned, so that another user
-// can take it. Only its owner and managers may do so. It may be repeated. Whippet 0.4 or later on all nodes, and not over HTTP.
+// can take it. Only its owner and managers may do so. It may be repeated. It is not offered over HTTP.
 func (c *Client) DeleteTransactionalID(ctx context.Context, t wire.Transaction) error {
 	q := &wire.DeleteTransactionalID{ID: t.ID, Producer: wire.TransactionProducer{ID: t.ProducerID, Epoch: t.ProducerEpoch}}
 	deletion, err := get(ctx, c, q, new(wire.TransactionalIDDeletion))

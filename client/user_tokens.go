@@ -7,7 +7,7 @@ import (
 )
 
 // UserTokens lists the personal access tokens of a user, including expired ones, without their secrets. Those of another user need the
-// permission to manage users, and only root may name root. Whippet 0.5 or later, and not over HTTP.
+// permission to manage users, and only root may name root. It is not offered over HTTP.
 func (c *Client) UserTokens(ctx context.Context, user string) ([]wire.Token, error) {
 	r, err := get(ctx, c, &wire.GetUserTokens{User: ident(user)}, new(wire.Tokens))
 	if err != nil {
@@ -17,7 +17,7 @@ func (c *Client) UserTokens(ctx context.Context, user string) ([]wire.Token, err
 }
 
 // DeleteUserTokens deletes all personal access tokens of a user in one step, ends their sessions, and returns their number. It needs the
-// permissions of [Client.UserTokens]. Whippet 0.5 or later on all nodes, and not over HTTP.
+// permissions of [Client.UserTokens]. It is not offered over HTTP.
 func (c *Client) DeleteUserTokens(ctx context.Context, user string) (int, error) {
 	return c.changeAccess(ctx, &wire.DeleteUserTokens{User: new(ident(user))})
 }

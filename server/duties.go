@@ -150,6 +150,7 @@ func (s *Server) awaitFounderZones(ctx context.Context) error {
 
 // watchVersion makes the metadata leader raise the cluster version once all nodes support a newer one.
 func (s *Server) watchVersion(ctx context.Context) {
+	warnAt := time.Now().Add(readyLimit)
 	for s.machine.Catalog().Version() < metadata.Newest {
 		if st := s.metadata.Status(); st.Leader == s.self && st.Ready {
 			s.raiseVersion(ctx, s.mesh.Version())
@@ -157,6 +158,11 @@ func (s *Server) watchVersion(ctx context.Context) {
 		pause := versionPause
 		if s.machine.Catalog().Version() < metadata.Oldest {
 			pause = dutyPause // the node serves nothing meanwhile
+			if s.machine.Catalog().Bootstrapped() && time.Now().After(warnAt) {
+				s.log.Warn("this node cannot serve until the cluster version is raised: start and upgrade all nodes",
+					"version", s.machine.Catalog().Version(), "required", metadata.Oldest)
+				warnAt = time.Now().Add(time.Minute)
+			}
 		}
 		if !clock.Sleep(ctx, pause) {
 			return

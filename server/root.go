@@ -22,8 +22,7 @@ func (commit committer) setRootHash(ctx context.Context, hash string) error {
 	return commit(ctx, metadata.OpResetRoot, (&metadata.ResetRoot{PasswordHash: hash}).Append(nil))
 }
 
-// hashRootPassword returns what the catalog stores for a new root password. It omits the SCRAM credentials while a node of an older
-// release may have to read it, and addRootScram adds them later.
+// hashRootPassword returns what the catalog stores for a new root password.
 func (s *Server) hashRootPassword(ctx context.Context, password string) (string, error) {
 	hash, err := s.hasher.Hash(ctx, password)
 	if err != nil {

@@ -6,8 +6,7 @@ package wire
 type ExportQueueProgress struct {
 	StreamID, TopicID, PartitionID uint32
 	Queue                          string
-	// WithTimetable asks for the format of release 0.7.0. The earlier one holds at most about 98,000 ranges of unfinished messages, so
-	// with more scheduled ones than that, a restored queue also repeats finished and canceled ones.
+	// WithTimetable must be set for a node of release 0.7.0, which otherwise omits the timetable of scheduled messages.
 	WithTimetable bool
 }
 

@@ -67,11 +67,11 @@ func addressRemedy(key string, v any) string {
 	return ", without the prefix " + prefix
 }
 
-// toToken trims a bearer token, since an HTTP header cannot carry white space around it. A blank one is kept: none at all would
-// turn authentication off.
+// toToken trims a bearer token, since an HTTP header cannot carry white space or a byte order mark around it. A blank one is kept:
+// none at all would turn authentication off.
 func toToken(v any) (string, error) {
 	text, err := toString(v)
-	if trimmed := strings.TrimSpace(text); trimmed != "" {
+	if trimmed := strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")); trimmed != "" {
 		text = trimmed
 	}
 	return text, err

@@ -65,7 +65,7 @@ func TestDotenvForms(t *testing.T) {
 func TestValueForms(t *testing.T) {
 	c, report, err := load(t, "http.max_request_size = '4Mi'\nheartbeat.interval = '1M'\n"+
 		"logging = {level = 'WARNING', retention = '1.5h', max_file_size = '4M'}",
-		"IGGY_HTTP_METRICS_TOKEN=token\r\n", "IGGY_TCP_ADDRESS=127.0.0.1:1\r", "IGGY_ROOT_PASSWORD=hunter2\n", "IGGY_CLUSTER_NAME=mine\r")
+		"IGGY_HTTP_METRICS_TOKEN=\ufefftoken\r\n", "IGGY_TCP_ADDRESS=127.0.0.1:1\r", "IGGY_ROOT_PASSWORD=hunter2\n", "IGGY_CLUSTER_NAME=mine\r")
 	if err != nil {
 		t.Fatal(err)
 	}

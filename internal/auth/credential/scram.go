@@ -142,13 +142,3 @@ func OnlyExplicitScram(passwordHash string) (explicit string) {
 	}
 	return explicit
 }
-
-// HasDerived reports whether a password hash has an Argon2id hash or a derived SCRAM credential.
-func HasDerived(passwordHash string) bool {
-	explicit := OnlyExplicitScram(passwordHash)
-	return WithoutScram(passwordHash) != "" || slices.ContainsFunc(scramMechanisms, func(m ScramMechanism) bool {
-		_, stored := FindScram(passwordHash, m)
-		_, kept := FindScram(explicit, m)
-		return stored && !kept
-	})
-}

@@ -59,9 +59,6 @@ func TestExplicitScramIsToldFromDerived(t *testing.T) {
 		if got, found := FindScram(explicit, ScramSHA512); found != tt.kept || found && got.String() != s.String() {
 			t.Errorf("%s: kept %q", tt.name, explicit)
 		}
-		if !HasDerived(stored) || HasDerived(explicit) {
-			t.Errorf("%s: HasDerived is %t before and %t after", tt.name, HasDerived(stored), HasDerived(explicit))
-		}
 		if rest := ReplaceScram(explicit, ScramSHA512, ""); rest != "" {
 			t.Errorf("%s: also kept %q", tt.name, rest)
 		}

@@ -50,7 +50,7 @@ func (a *Access) explainDenial(err error) error {
 	return err
 }
 
-// AwaitLogin is CheckLogin after the wait of a Kafka login for a new cluster's version. The caller must still check its feature.
+// AwaitLogin is CheckLogin after the wait of a Kafka login for a new cluster.
 func (a *Access) AwaitLogin() error {
 	_ = a.c.awaitService()
 	return a.CheckLogin()

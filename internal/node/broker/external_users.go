@@ -52,13 +52,13 @@ func (b *Broker) ExternalIdentity(ctx context.Context, name string) (Identity, e
 	return who, nil
 }
 
-var errStarting = fmt.Errorf("the cluster is starting: %w", wire.ErrTransientNotAccepted)
+var errStarting = fmt.Errorf("the cluster is starting, or waits for a founder: %w", wire.ErrTransientNotAccepted)
 
 // ProviderIdentity is ExternalIdentity for an issuer that logs in people or names their groups. It refuses a user that has credentials of
 // its own: the account may be somebody else's, and a login with those credentials would escape the denies of the groups.
 func (b *Broker) ProviderIdentity(ctx context.Context, name string, groups acl.Groups) (Identity, error) {
 	cat := b.cfg.Metadata.Catalog()
-	if !cat.InService() {
+	if !b.founded(cat) {
 		return Identity{}, errStarting
 	}
 	who, err := b.ExternalIdentity(ctx, name)
@@ -92,7 +92,7 @@ func (b *Broker) ensureUser(ctx context.Context, name string) error {
 	switch cat := b.cfg.Metadata.Catalog(); {
 	case cat.UserByName(name) != nil:
 		return nil
-	case !cat.InService():
+	case !b.founded(cat):
 		return errStarting
 	case !clock.Sleep(ctx, time.Until(creation.next)):
 		return fmt.Errorf("too many new users are logging in: %w", wire.ErrTransientNotAccepted)

@@ -28,16 +28,22 @@ func (k *KafkaConn) SetListener(name string) { k.c.auth.listener = name }
 // Close ends the connection and its waits.
 func (k *KafkaConn) Close() { k.c.Close() }
 
-// A new cluster raises its version about a second after it has a leader. A Kafka login cannot answer "try again", and clients take a closed
-// connection for a wrong configuration, so the login waits.
+// A Kafka login cannot answer "try again", and clients take a closed connection for a wrong configuration, so the login waits while a new
+// cluster forms.
 const (
 	kafkaStartWait  = 5 * time.Second
 	kafkaStartPause = 20 * time.Millisecond
 )
 
+// founded reports whether the cluster is in service, and all its founders have connected once. Until then it may be a second cluster of
+// emptied nodes, which can return to the first only while it is unused. Kafka's clients and external users would use it by reconnecting.
+func (b *Broker) founded(cat *metadata.Catalog) bool {
+	return cat.InService() && (cat.NodeTable().Seeded() || len(b.cfg.Peers.Others()) == 0)
+}
+
 // awaitService fails if the cluster does not form in time.
 func (c *Conn) awaitService() error {
-	for end := time.Now().Add(kafkaStartWait); !c.b.cfg.Metadata.Catalog().InService(); {
+	for end := time.Now().Add(kafkaStartWait); !c.b.founded(c.b.cfg.Metadata.Catalog()); {
 		if time.Now().After(end) || !clock.Sleep(c.auth.ctx, kafkaStartPause) {
 			return wire.ErrTransientNotAccepted
 		}

@@ -147,11 +147,11 @@ func (b *Broker) Active(who Identity) bool {
 func (b *Broker) UserCount() int { return b.cfg.Metadata.Catalog().UserCount() }
 
 // TokenKey derives a key of 64 bytes for a gateway's own tokens from the cluster's, so that every node takes them, also after a
-// restart. It is nil as long as there are no users.
+// restart. It is nil until the cluster is in service.
 func (b *Broker) TokenKey(purpose string) []byte {
 	cat := b.cfg.Metadata.Catalog()
 	if !cat.InService() {
-		return nil // the cluster's key does not exist yet, so the derived key would be predictable
+		return nil // the cluster's key may not exist yet, and the derived key would be predictable
 	}
 	key, err := hkdf.Expand(sha256.New, cat.TicketKey()[:], purpose, 64)
 	if err != nil {

@@ -42,14 +42,14 @@ const (
 	CodeLeases wire.Code = 9107
 	// CodeHasLink asks whether the session of the request's client has a connection to the node; status 0 means that it has.
 	CodeHasLink wire.Code = 9108
-	// CodeFindings has a node run its health checks, and CodeOutOfSync tells which replicas a node knows to be out of sync. Both exist.
+	// CodeFindings has a node run its health checks, and CodeOutOfSync tells which replicas a node knows to be out of sync.
 	CodeFindings  wire.Code = 9110
 	CodeOutOfSync wire.Code = 9111
-	// CodeGroupTrend requests the recent progress of a consumer group. It exists from release 0.5.0.
+	// CodeGroupTrend requests the recent progress of a consumer group.
 	CodeGroupTrend wire.Code = 9112
 	// CodeShutdownState asks how long a node has been running, and whether it is about to stop.
 	CodeShutdownState wire.Code = 9113
-	// CodeNextRecord asks a primary which record a consumer at an offset receives next. It exists from release 0.7.0.
+	// CodeNextRecord asks a primary which record a consumer at an offset receives next.
 	CodeNextRecord wire.Code = 9117
 	// CodeRestoreOffset has a coordinator's leader commit an offset from a backup; the body is a wire.RestoreMessages with that one offset.
 	CodeRestoreOffset wire.Code = 9120

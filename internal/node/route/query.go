@@ -33,8 +33,8 @@ const (
 	QueryQueueImport
 	QueryTierImport
 	QueryTierPosition
-	QueryFileBytes // from release 0.5.0
-	QueryOutlook   // from release 0.5.0
+	QueryFileBytes
+	QueryOutlook
 	QueryQueueActivity
 	QueryQueueScheduled
 	QueryQueueCancel

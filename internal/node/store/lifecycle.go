@@ -45,9 +45,9 @@ func (s *Store) replica(id group.ID) *Replica {
 }
 
 // awaitCurrentCatalog releases the starts of replicas once the catalog is current: see [Inventory.Current]. By then the peers have also
-// told this node if its directory was replaced.
+// told this node if its directory was replaced. Replicas write the formats of metadata.Oldest, so they also wait for that version.
 func (s *Store) awaitCurrentCatalog() {
-	for !s.trySyncMetadata(s.ctx) {
+	for !s.trySyncMetadata(s.ctx) || s.Catalog().Version() < metadata.Oldest {
 		if !clock.Sleep(s.ctx, RetryInterval) {
 			return
 		}

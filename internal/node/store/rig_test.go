@@ -52,7 +52,8 @@ func (r *rig) addLearner(to *Replica) {
 
 func newRig(t *testing.T) *rig { return newRigOn(t, vfs.NewMem(1), "", metadata.Config{}, nil) }
 
-func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change func(*Config)) *rig {
+// newEmptyRig has neither a cluster version nor a root user.
+func newEmptyRig(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change func(*Config)) *rig {
 	t.Helper()
 	clk := clock.System(nil)
 	host, err := replica.Open(t.Context(), replica.Config{
@@ -86,10 +87,20 @@ func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change
 			t.Error(err)
 		}
 	})
+	return r
+}
+
+func (r *rig) raiseVersion() {
 	raise := metadata.RaiseVersion{Version: metadata.Oldest}
 	if err := r.commit(&metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}).Err; err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
+}
+
+func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change func(*Config)) *rig {
+	t.Helper()
+	r := newEmptyRig(t, fs, bootID, mc, change)
+	r.raiseVersion()
 	hash, err := credential.NewHasher(credential.Config{Cheap: true}).Hash(t.Context(), "secret")
 	if err == nil && r.machine.Catalog().UserByID(0) == nil {
 		boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}

@@ -223,6 +223,9 @@ func (r *run) readCatalog(ctx context.Context) (*metadata.Catalog, error) {
 	if err != nil {
 		return nil, fmt.Errorf("target: %w", err)
 	}
+	if catalog.Version() < metadata.Oldest {
+		return nil, fmt.Errorf("the target needs cluster version %d: start and upgrade all its nodes", metadata.Oldest)
+	}
 	return catalog, nil
 }
 

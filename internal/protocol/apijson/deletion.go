@@ -41,7 +41,7 @@ func DeletionOf(d *wire.Deletion, formatSize func(uint64) string) Deletion {
 	say(d.Emptied > 0, "The size limit empties %s, including the newest records, because segments are deleted whole.",
 		count(uint64(d.Emptied), "partition"))
 	say(d.Compacts, "Compaction deletes tombstones and all but the newest record of each key; how many is unknown.")
-	say(d.Unknown > 0, "The amount is unknown in %s whose leader is unreachable or runs an older release; it may be all records.",
+	say(d.Unknown > 0, "The amount is unknown in %s whose leader is unreachable; it may be all records.",
 		count(uint64(d.Unknown), "partition"))
 	return Deletion{d.Stored, d.Records, d.Bytes, d.Later, d.Emptied, d.Unknown, d.Compacts, strings.Join(sentences, " ")}
 }

@@ -77,7 +77,9 @@ func splitLayoutOptions(sent wire.Options) (rest, layout wire.Options, err error
 
 // checkLayout refuses a replication factor that the cluster cannot honour.
 func (m *Machine) checkLayout(explicit wire.Options) error {
-	if factorOf(explicit) > m.NodeCount() {
+	factor := factorOf(explicit)
+	onAllNodes := !m.current.table.Seeded() // their zones are not known yet
+	if factor > m.NodeCount() || onAllNodes && factor != 0 && factor < m.NodeCount() {
 		return refuseOption(wire.ErrInvalidReplicationFactor, OptReplicationFactor)
 	}
 	return nil

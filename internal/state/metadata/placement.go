@@ -140,7 +140,7 @@ func (m *Machine) planGrowth(t *Topic, n uint32) layout {
 func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uint32, factor int) layout {
 	table := o.table
 	active := m.activeNodes(o.Catalog)
-	if !table.Seeded() && (factor >= len(active)) {
+	if !table.Seeded() {
 		return m.proposer.onAllNodes()
 	}
 	l := layout{candidates: active, members: [][]uint8{active}, defaultFactor: m.cfg.DefaultFactor}

@@ -119,7 +119,7 @@ func TestResizePolicyAndReplicationFactor(t *testing.T) {
 		return root.do(&wire.CreateTopic{Stream: wire.ID(0), Name: "t", PartitionsCount: 2, Options: opt(options...)})
 	}
 	r.raise(v9ResourceOptions.Version())
-	check(t, create("replication_factor", "4"), "status 2018")
+	check(t, create("replication_factor", "2"), "status 2018")
 	check(t, create("partition_resize_policy", "FIXED", "replication_factor", "3"), "")
 	check(t, root.do(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "committed 2023")
 	check(t, root.do(&wire.DeletePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "committed 2023")

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // restartSuperseded starts a founder again as soon as it has left its second cluster, as "whippet server" does.
@@ -90,7 +92,6 @@ func TestFounderStartsFromCopyTakenBeforeAllFoundersConnected(t *testing.T) {
 	})
 }
 
-// Only the newest version and the node table have to wait for all founders.
 func TestClusterServesWhileAFounderIsLate(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
@@ -103,6 +104,16 @@ func TestClusterServesWhileAFounderIsLate(t *testing.T) {
 		if cat.Version() != metadata.Oldest || cat.NodeTable().Seeded() || cat.KafkaTopic("s.t") == nil {
 			t.Errorf("version %d, node table %+v, Kafka's topic %v", cat.Version(), cat.NodeTable(), cat.KafkaTopic("s.t"))
 		}
+		// This may be a second cluster of emptied nodes, which must stay unused.
+		broker := f.Running[1].Broker
+		kafka := broker.ConnectKafka(netip.AddrPort{})
+		defer kafka.Close()
+		_, err := broker.ExternalIdentity(t.Context(), "ann")
+		for _, err := range []error{err, kafka.LoginAnonymous("iggy")} {
+			if !errors.Is(err, wire.ErrTransientNotAccepted) {
+				t.Errorf("a login before all founders have connected: %v", err)
+			}
+		}
 
 		f.Start(3, fleet.Founder(3, 3))
 		f.Settle()
@@ -110,7 +121,11 @@ func TestClusterServesWhileAFounderIsLate(t *testing.T) {
 			cat := f.Running[3].Catalog()
 			return cat.Version() == metadata.Newest && cat.NodeTable().Seeded()
 		})
-		f.Stop(1)
+		err = kafka.LoginAnonymous("iggy")
+		if err != nil {
+			t.Errorf("a login with all founders: %v", err)
+		}
+		f.Kill(2)
 		f.Send(3, "b")
 	})
 }
