@@ -73,6 +73,9 @@ func newFrames(t testing.TB, afterBootstrap ...*metadata.Command) *Frames {
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 	raise := metadata.RaiseVersion{Version: metadata.Oldest}
 	must(router.Commit(ctx, &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}).Err)
+	if !parts.AwaitFirstSync(ctx, time.Minute) {
+		t.Fatal("the store has not caught up with the metadata")
+	}
 	must(router.Commit(ctx, &metadata.Command{Operation: metadata.OpBootstrap, Body: boot.Append(nil)}).Err)
 	for _, cmd := range afterBootstrap {
 		must(router.Commit(ctx, cmd).Err)

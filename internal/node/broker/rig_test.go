@@ -113,6 +113,9 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	var stop func()
 	r.b, stop = StartWithAdmin(r.host, retention, cfg)
 	r.raiseVersion(metadata.Oldest)
+	if !r.parts.AwaitFirstSync(ctx, time.Minute) {
+		t.Fatal("the store has not caught up with the metadata")
+	}
 	done := make(chan metadata.Result, 1)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 	bootstrap := &metadata.Command{

@@ -101,6 +101,9 @@ func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change
 	t.Helper()
 	r := newEmptyRig(t, fs, bootID, mc, change)
 	r.raiseVersion()
+	if !r.parts.AwaitFirstSync(t.Context(), time.Minute) {
+		t.Fatal("the store has not caught up with the metadata")
+	}
 	hash, err := credential.NewHasher(credential.Config{Cheap: true}).Hash(t.Context(), "secret")
 	if err == nil && r.machine.Catalog().UserByID(0) == nil {
 		boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}

@@ -69,6 +69,7 @@ func (noLinks) Send(uint64, []replica.Message) {}
 
 // Start runs the node until the test ends, and logs in as root.
 func (n *Node) Start(features ...Feature) {
+	n.Apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.Oldest}) // first, as on a standalone node
 	var observers []store.Observer
 	for _, f := range features {
 		observers = append(observers, f.Observer())
@@ -89,7 +90,6 @@ func (n *Node) Start(features ...Feature) {
 	if !n.Store.Catalog().Bootstrapped() {
 		hash, err := credential.NewHasher(credential.Config{Cheap: true}).Hash(n.T.Context(), "secret")
 		n.Require(err)
-		n.Apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.Oldest})
 		n.Apply(metadata.OpBootstrap, &metadata.Bootstrap{Username: "root", PasswordHash: hash})
 	}
 	secret := metadata.Secret{Revision: n.Store.Catalog().UserByID(0).Revision}
