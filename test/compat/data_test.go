@@ -25,7 +25,7 @@ func TestDataDirectories(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, dir string) {
 		for name, l := range layouts {
-			if l.joined > 0 && isFirstRelease(dir) || l.stopped && !hasStoppedLayouts(dir) {
+			if l.joined > 0 && isFirstRelease(dir) {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {

@@ -11,8 +11,8 @@
 //   - With WHIPPET_SLOW=1, a running cluster of the previous release is upgraded node by node under load. That release is built from
 //     the git history, unless WHIPPET_TEST_BINARY_<commit> names its binary.
 //
-// The nodes of a fixture were killed, with entries after their last checkpoints, unless its name ends with "-stopped". Those of 109f44d,
-// 163dc45e and 48906eb5 with that ending were recorded later, from builds of these commits with newer libraries.
+// The nodes of a fixture were killed, with entries after their last checkpoints, unless its name ends with "-stopped". Up to db26d107,
+// those with that ending were recorded later, from builds of the releases with newer libraries.
 //
 // A fixture is never edited. CONTRIBUTING.md says how to record a release. The command puts the nodes on /dev/shm: on another file
 // system than the tests', they assume a power loss on every machine, not only after a reboot.

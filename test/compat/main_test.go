@@ -81,11 +81,6 @@ func hasDelaysAndPrunes(dir string) bool {
 	return hasRegistryAndImport(dir) && filepath.Base(dir) != fifthRelease
 }
 
-// hasStoppedLayouts reports whether a release was also recorded after a graceful shutdown of all nodes.
-func hasStoppedLayouts(dir string) bool {
-	return !slices.Contains([]string{secondRelease, thirdRelease, fifthRelease, previousRelease}, filepath.Base(dir))
-}
-
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
