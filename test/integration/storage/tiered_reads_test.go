@@ -489,6 +489,11 @@ func TestQueueStatusDoesNotReadTheObjectStore(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
 		c := startColdTopic(machines, false)
 		c.offloadEach("old")
+		// It reads the footer of an object that was uploaded after its listing.
+		c.kafka.Eventually("the first garbage collection", func() bool {
+			status, err := c.admin.ObjectStore(t.Context())
+			return err == nil && status.LastCollection != 0
+		})
 		c.objects.SetFaults(simstore.Faults{Before: func(_ context.Context, _ simstore.Op, name string) error {
 			if strings.Contains(name, tier.DataPrefix) {
 				t.Errorf("%s was requested", name)
