@@ -70,16 +70,14 @@ func (c *conn) read012(h *Header, body []byte, r *Reply) (later bool, err error)
 	case v012.CodeGetMetadataChanges, v012.CodeUpdateResource: // not offered; a replicated command that came as a read
 		return false, c.invalid(wire.ErrFeatureUnavailable)
 	}
+	if v012.Paged(c.version, h.Code) {
+		return false, c.page012(h.Code, body, r)
+	}
 	q, err := c.decodeRead(h.Code, body)
 	if err != nil {
 		return false, err
 	}
-	switch q := q.(type) {
-	case *wire.GetTopic:
-		r.stream = q.Stream
-	case *wire.GetTopics:
-		r.stream = q.Stream
-	}
+	r.rememberStream(q)
 	return false, c.getWith(q, r, func(payload wire.Reply, err error) {
 		if q, ok := q.(*wire.DescribeOptions); ok && err == nil {
 			r.frame = v012.AppendOptionCatalog(r.frame, c.f.Broker.Options().Catalog(q.Scope))

@@ -24,14 +24,10 @@ func (r *Reply) appendPayload012(payload wire.Reply) {
 			r.frame = v012.AppendStream(r.frame, &p.Streams[i], options.Stream())
 		}
 	case *wire.StreamDetails:
-		for i := range p.Topics {
-			completeTopic012(options, wire.ID(p.ID), &p.Topics[i])
-		}
+		r.completeTopics012(wire.ID(p.ID), p.Topics)
 		r.frame = v012.AppendStreamDetails(r.frame, p, options.Stream())
 	case *wire.Topics:
-		for i := range p.Topics {
-			completeTopic012(options, r.stream, &p.Topics[i])
-		}
+		r.completeTopics012(r.stream, p.Topics)
 		r.frame = v012.AppendTopics(r.frame, p.Topics)
 	case *wire.TopicDetails:
 		completeTopic012(options, r.stream, &p.Topic)

@@ -11,11 +11,11 @@ import (
 
 // supported reports whether a protocol version is served. The table has exact numbers, because Iggy changes layouts in patch versions.
 func supported(v wire.Version) bool {
-	return v == wire.CurrentVersion || v == v012.Version0 || v == v012.Version2
+	return v == wire.CurrentVersion || v == v012.Version0 || v == v012.Version2 || v == v012.Version3
 }
 
 // supportedVersions lists the same versions for people.
-const supportedVersions = "0.11.0, 0.12.0, 0.12.2"
+const supportedVersions = "0.11.0, 0.12.0, 0.12.2, 0.12.3"
 
 // is012 reports whether a supported version is of generation 0.12.
 func is012(v wire.Version) bool { return v >= v012.Version0 }
@@ -26,9 +26,9 @@ func nearestRange(client wire.Version) (lowest, highest wire.Version) {
 	case client < v012.Version0:
 		return wire.CurrentVersion, wire.CurrentVersion
 	case client > v012.Version0 && client < v012.Version2: // a range must not include the version that it refuses
-		return v012.Version2, v012.Version2
+		return v012.Version2, v012.Version3
 	}
-	return v012.Version0, v012.Version2
+	return v012.Version0, v012.Version3
 }
 
 // maxLoggedVersions bounds refusedVersions, which clients can fill without credentials.

@@ -18,7 +18,7 @@ func TestUnsupportedVersionIsRefusedWithARangeAndLoggedOnce(t *testing.T) {
 	p := connect(t, f)
 	defer p.conn.Close()
 	for _, tt := range []struct{ client, lowest, highest wire.Version }{
-		{10 << 10, 11264, 11264}, {11265, 11264, 11264}, {12289, 12290, 12290}, {12291, 12288, 12290}, {1 << 20, 12288, 12290},
+		{10 << 10, 11264, 11264}, {11265, 11264, 11264}, {12289, 12290, 12291}, {12292, 12288, 12291}, {1 << 20, 12288, 12291},
 	} {
 		for _, h := range []wire.RequestHeader{
 			{Operation: wire.OpRegister, RequestChecksum: wire.NewID()}, {Operation: wire.OpNonReplicated, Code: v012.CodeBindSession},
@@ -57,7 +57,7 @@ func TestProtocol011RefusesCommandsOf012(t *testing.T) {
 	p.login(root())
 	bind := wire.ClientVersion{Protocol: v012.Version2, SDKName: "x", SDKVersion: "1"}.Append(nil)
 	headers := []wire.RequestHeader{{Operation: v012.OpUpdateResource, RequestChecksum: wire.NewID()}}
-	for _, code := range []wire.Code{15, 16, 17, 105, 106, 108, 109} {
+	for _, code := range []wire.Code{15, 16, 17, 105, 106, 108, 109, 404} {
 		headers = append(headers, wire.RequestHeader{Operation: wire.OpNonReplicated, Code: code})
 	}
 	for _, h := range headers {

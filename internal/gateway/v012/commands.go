@@ -2,10 +2,11 @@ package v012
 
 import "github.com/whippetmq/whippet/wire"
 
-// The protocol versions that this package implements. They differ in the partition entries of a topic.
+// The protocol versions that this package implements. 0.12.2 extends the partition entries of a topic, and 0.12.3 has paged lists.
 const (
 	Version0 wire.Version = 12 << 10
 	Version2 wire.Version = 12<<10 | 2
+	Version3 wire.Version = 12<<10 | 3
 )
 
 // Commands that protocol 0.12 adds.
@@ -17,6 +18,7 @@ const (
 	CodePollMessagesDeferred  wire.Code = 106
 	CodeCancelDeferredRequest wire.Code = 108
 	CodeFetchMessages         wire.Code = 109
+	CodeGetPartitions         wire.Code = 404 // since 0.12.3
 )
 
 // OpUpdateResource is the operation of CodeUpdateResource. Its reply starts with a result section.

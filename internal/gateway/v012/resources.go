@@ -34,10 +34,11 @@ func appendTopic(dst []byte, t *wire.Topic, partitions uint32) []byte {
 
 // AppendTopics encodes a count and as many topics: the reply to GetTopics.
 func AppendTopics(dst []byte, topics []wire.Topic) []byte {
-	return appendTopicList(le.AppendUint32(dst, uint32(len(topics))), topics)
+	return AppendTopicList(le.AppendUint32(dst, uint32(len(topics))), topics)
 }
 
-func appendTopicList(dst []byte, topics []wire.Topic) []byte {
+// AppendTopicList encodes topics without their count.
+func AppendTopicList(dst []byte, topics []wire.Topic) []byte {
 	for i := range topics {
 		dst = appendTopic(dst, &topics[i], topics[i].PartitionsCount)
 	}
@@ -46,8 +47,12 @@ func appendTopicList(dst []byte, topics []wire.Topic) []byte {
 
 // AppendTopicDetails encodes the reply to GetTopic and CreateTopic. placements has an entry for each partition.
 func AppendTopicDetails(dst []byte, version wire.Version, t *wire.TopicDetails, placements []command.Placement) []byte {
-	dst = appendTopic(dst, &t.Topic, uint32(len(t.Partitions)))
-	for i, p := range t.Partitions {
+	return AppendPartitions(appendTopic(dst, &t.Topic, uint32(len(t.Partitions))), version, t.Partitions, placements)
+}
+
+// AppendPartitions encodes partitions without their count. placements has an entry for each.
+func AppendPartitions(dst []byte, version wire.Version, partitions []wire.Partition, placements []command.Placement) []byte {
+	for i, p := range partitions {
 		dst = le.AppendUint32(le.AppendUint64(le.AppendUint32(dst, p.ID), p.CreatedAt), p.SegmentsCount)
 		dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, p.CurrentOffset), p.SizeBytes), p.MessagesCount)
 		at := &placements[i]
@@ -69,7 +74,7 @@ func AppendStream(dst []byte, s *wire.Stream, derived wire.Options) []byte {
 func AppendStreamDetails(dst []byte, s *wire.StreamDetails, derived wire.Options) []byte {
 	entry := s.Stream
 	entry.TopicsCount = uint32(len(s.Topics))
-	return appendTopicList(AppendStream(dst, &entry, derived), s.Topics)
+	return AppendTopicList(AppendStream(dst, &entry, derived), s.Topics)
 }
 
 // AppendUser encodes one entry of the reply to GetUsers. The server fills in no options for users.

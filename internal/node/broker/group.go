@@ -33,20 +33,6 @@ func getGroup(_ context.Context, a *Access, m *wire.GetConsumerGroup) (wire.Repl
 	return &d, nil
 }
 
-func getGroups(_ context.Context, a *Access, m *wire.GetConsumerGroups) (wire.Reply, error) {
-	t, err := a.RequireTopic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
-	if err != nil {
-		return nil, err
-	}
-	var list wire.Groups
-	for _, g := range t.Groups() {
-		if a.mayListGroup(t, g) {
-			list.Groups = append(list.Groups, groupEntry(t, g))
-		}
-	}
-	return &list, nil
-}
-
 // syncGroup answers 606: what the caller may poll. Nothing at all means that it is no member, whatever the reason.
 func syncGroup(_ context.Context, a *Access, m *wire.SyncConsumerGroup) (wire.Reply, error) {
 	g := a.Catalog.Group(m.Stream, m.Topic, m.Group)

@@ -29,14 +29,14 @@ func (b *Broker) registerCommands() {
 		Command{Run: Handle(getClient), Authorize: readServers, mode: inline},
 		Command{Run: Handle(getClients), Authorize: readServers, mode: inline},
 		Command{Run: Handle(getUser), Authorize: ByHandler, mode: inline},
-		Command{Run: Handle(getUsers), Authorize: OnCluster(metadata.ActionReadUsers), mode: inline},
+		Command{Run: handleList(listUsers), Authorize: OnCluster(metadata.ActionReadUsers), mode: inline},
 		Command{Run: Handle(getTokens), Authorize: ByHandler, mode: inline},
 
 		// Streams and topics
 		Command{Run: Handle(getStream), Authorize: ByHandler},
-		Command{Run: Handle(getStreams), Authorize: ByHandler},
-		Command{Run: Handle(getTopic), Authorize: ByHandler},
-		Command{Run: Handle(getTopics), Authorize: ByHandler},
+		Command{Run: handleList(listStreams), Authorize: ByHandler},
+		Command{Run: withPages(Handle(getTopic), listPartitions), Authorize: ByHandler},
+		Command{Run: handleList(listTopics), Authorize: ByHandler},
 		Command{Run: Handle(identifyTopic), Authorize: ByHandler, mode: inline},
 		Command{Run: Handle(flushPartition), Authorize: ByHandler},
 		Command{Run: Handle(restoreMessages), Authorize: (*Access).RequireBackup, mode: inline},
@@ -46,7 +46,7 @@ func (b *Broker) registerCommands() {
 		Command{Run: Handle(routeOffset), Authorize: ByHandler, mode: inline},
 		Command{Run: Handle(readOffset), Authorize: ByHandler, Catalog: Applied, mode: inline},
 		Command{Run: Handle(getGroup), Authorize: ByHandler, mode: inline},
-		Command{Run: Handle(getGroups), Authorize: ByHandler, mode: inline},
+		Command{Run: handleList(listGroups), Authorize: ByHandler, mode: inline},
 		Command{Run: Handle(syncGroup), Authorize: AnyUser, mode: inline},
 
 		// Workers of queues
@@ -130,42 +130,21 @@ func (b *Broker) topic(t *metadata.Topic, partitions bool) (wire.TopicDetails, e
 	return d, nil
 }
 
-func getStream(_ context.Context, a *Access, m *wire.GetStream) (wire.Reply, error) {
+func getStream(ctx context.Context, a *Access, m *wire.GetStream) (wire.Reply, error) {
 	s := a.Catalog.Stream(m.Stream)
 	if s == nil {
 		return nil, nil
 	}
-	d, err := a.describeStream(metadata.RuleReadStream, s)
-	if err != nil {
-		return nil, err
-	}
-	return &d, nil
-}
-
-func getStreams(ctx context.Context, a *Access, _ *wire.GetStreams) (wire.Reply, error) {
-	topics, err := a.listTopics(metadata.RuleReadStreams, metadata.AllStreams(), a.Catalog.Topics())
-	if err == nil {
-		err = a.c.b.cfg.Router.AwaitStats(ctx, slices.Values(topics))
-	}
-	if err != nil {
-		return nil, err
-	}
-	var list wire.Streams
-	all := a.May(metadata.Action{Rule: metadata.RuleReadStreams}, metadata.AllStreams())
-	for s := range a.Catalog.Streams() {
-		n := 0
-		for n < len(topics) && topics[n].Stream == s.ID {
-			n++
-		}
-		d, err := a.describeTopics(s, topics[:n])
-		if err != nil {
+	if len(a.visibleTopics(s)) == 0 {
+		if err := a.Require(actionDescribeStream, metadata.StreamResource(s)); err != nil {
 			return nil, err
 		}
-		if topics = topics[n:]; all || n > 0 {
-			list.Streams = append(list.Streams, d.Stream)
-		}
 	}
-	return &list, nil
+	described, err := a.describeStreams(ctx, []*metadata.Stream{s})
+	if err != nil {
+		return nil, err
+	}
+	return &described[0], nil
 }
 
 // identifyTopic also answers users who may only send or poll: their clients need it to notice that a topic was recreated.
@@ -186,6 +165,11 @@ func getTopic(ctx context.Context, a *Access, m *wire.GetTopic) (wire.Reply, err
 	if t == nil {
 		return nil, err
 	}
+	return a.describePartitions(ctx, t)
+}
+
+// describePartitions describes a topic with its partitions.
+func (a *Access) describePartitions(ctx context.Context, t *metadata.Topic) (wire.Reply, error) {
 	for _, mp := range t.Partitions {
 		a.c.b.partition(t, mp).PrioritizeStart()
 	}
@@ -197,18 +181,6 @@ func getTopic(ctx context.Context, a *Access, m *wire.GetTopic) (wire.Reply, err
 		return nil, err
 	}
 	return &d, nil
-}
-
-func getTopics(_ context.Context, a *Access, m *wire.GetTopics) (wire.Reply, error) {
-	s := a.Catalog.Stream(m.Stream)
-	if s == nil {
-		return &wire.Topics{}, nil
-	}
-	d, err := a.describeStream(metadata.RuleReadTopics, s)
-	if err != nil {
-		return nil, err
-	}
-	return &wire.Topics{Topics: d.Topics}, nil
 }
 
 func getStats(ctx context.Context, a *Access, _ *wire.GetStats) (wire.Reply, error) {

@@ -19,14 +19,6 @@ func getUser(_ context.Context, a *Access, m *wire.GetUser) (wire.Reply, error) 
 	return &wire.UserDetails{User: u.Entry(), Permissions: u.Permissions()}, nil
 }
 
-func getUsers(_ context.Context, a *Access, _ *wire.GetUsers) (wire.Reply, error) {
-	var list wire.Users
-	for u := range a.Catalog.Users() {
-		list.Users = append(list.Users, u.Entry())
-	}
-	return &list, nil
-}
-
 // getTokens lists the caller's own, including those that expired recently.
 func getTokens(_ context.Context, a *Access, _ *wire.GetPersonalAccessTokens) (wire.Reply, error) {
 	u := a.Catalog.UserByID(a.user)

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"iter"
+	"context"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
@@ -11,22 +11,44 @@ import (
 
 // What a user sees in lists and monitoring views. A permission on a stream covers its topics, but ACLs decide for each topic.
 
-// listTopics returns the topics that a list shows, given the rule of its command and the resource that the rule is about. A user who
-// lacks that permission still gets the list if an ACL lets it describe one of the topics.
-func (a *Access) listTopics(rule metadata.Rule, of metadata.Resource, all iter.Seq[*metadata.Topic]) ([]*metadata.Topic, error) {
-	action := metadata.Action{Rule: rule, Operation: acl.Describe}
-	var visible []*metadata.Topic
-	if a.Catalog.ACLs() != nil || a.May(action, of) {
-		for t := range all {
-			if a.MayTopic(action, t) {
-				visible = append(visible, t)
-			}
+var actionDescribeStream = metadata.Action{Rule: metadata.RuleReadStream, Operation: acl.Describe}
+
+// visibleTopics returns the topics that the description of a stream shows and counts.
+func (a *Access) visibleTopics(s *metadata.Stream) (visible []*metadata.Topic) {
+	if a.Catalog.ACLs() == nil && !a.May(actionDescribeStream, metadata.StreamResource(s)) {
+		return nil
+	}
+	for t := range s.Topics() {
+		if a.MayTopic(actionDescribeStream, t) {
+			visible = append(visible, t)
 		}
 	}
-	if len(visible) == 0 {
-		return nil, a.Require(action, of)
+	return visible
+}
+
+// maySeeStream reports whether the user has the permission to read a stream, or an ACL to describe one of its topics.
+func (a *Access) maySeeStream(s *metadata.Stream) bool {
+	return a.May(actionDescribeStream, metadata.StreamResource(s)) || len(a.visibleTopics(s)) > 0
+}
+
+// describeStreams describes streams with their visible topics. It makes one call to each node for all of them.
+func (a *Access) describeStreams(ctx context.Context, streams []*metadata.Stream) ([]wire.StreamDetails, error) {
+	topics := make([][]*metadata.Topic, len(streams))
+	for i, s := range streams {
+		topics[i] = a.visibleTopics(s)
 	}
-	return visible, nil
+	if err := a.c.b.cfg.Router.AwaitStats(ctx, slices.Values(slices.Concat(topics...))); err != nil {
+		return nil, err
+	}
+	described := make([]wire.StreamDetails, len(streams))
+	for i, s := range streams {
+		d, err := a.describeTopics(s, topics[i])
+		if err != nil {
+			return nil, err
+		}
+		described[i] = d
+	}
+	return described, nil
 }
 
 // describeTopics describes topics of a list, and adds their sizes to those of their stream.
@@ -52,18 +74,6 @@ func (a *Access) describeTopic(t *metadata.Topic, partitions bool) (wire.TopicDe
 		d.MessageExpiry, d.MaxTopicSize, d.Compression = wire.Never, wire.Unlimited, wire.CompressionNone
 	}
 	return d, err
-}
-
-// describeStream describes a stream with the topics that a rule or an ACL makes visible.
-func (a *Access) describeStream(rule metadata.Rule, s *metadata.Stream) (wire.StreamDetails, error) {
-	topics, err := a.listTopics(rule, metadata.StreamResource(s), s.Topics())
-	if err == nil {
-		err = a.c.b.cfg.Router.AwaitStats(a.c.ctx, slices.Values(topics))
-	}
-	if err != nil {
-		return wire.StreamDetails{}, err
-	}
-	return a.describeTopics(s, topics)
 }
 
 // mayListGroup reports whether a consumer group of a topic that the user may describe is listed.

@@ -123,6 +123,11 @@ func (c *Catalog) LastGroupDeletion() uint64 { return c.disbanded }
 // Streams walks all streams in order of their ids.
 func (c *Catalog) Streams() iter.Seq[*Stream] { return c.streams.all() }
 
+// StreamsFrom walks the streams in ascending or descending order of their ids, from an id that need not exist.
+func (c *Catalog) StreamsFrom(id uint32, descending bool) iter.Seq[*Stream] {
+	return c.streams.from(id, descending)
+}
+
 // StreamByID finds a stream; nil when there is none.
 func (c *Catalog) StreamByID(id uint32) *Stream { return c.streams.get(id) }
 
@@ -195,6 +200,11 @@ func (c *Catalog) Partitions() iter.Seq2[*Topic, Partition] {
 // Users walks all users in order of their ids.
 func (c *Catalog) Users() iter.Seq[*User] { return c.users.all() }
 
+// UsersFrom is [Catalog.StreamsFrom] for users.
+func (c *Catalog) UsersFrom(id uint32, descending bool) iter.Seq[*User] {
+	return c.users.from(id, descending)
+}
+
 // UserCount is the number of users.
 func (c *Catalog) UserCount() int { return c.users.len() }
 
@@ -255,6 +265,11 @@ func (s *Stream) TopicCount() int { return s.topics.len() }
 
 // Topics walks the topics in order of their ids.
 func (s *Stream) Topics() iter.Seq[*Topic] { return s.topics.all() }
+
+// TopicsFrom is [Catalog.StreamsFrom] for the stream's topics.
+func (s *Stream) TopicsFrom(id uint32, descending bool) iter.Seq[*Topic] {
+	return s.topics.from(id, descending)
+}
 
 // TopicByID finds a topic; nil when there is none.
 func (s *Stream) TopicByID(id uint32) *Topic { return s.topics.get(id) }

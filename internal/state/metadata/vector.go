@@ -107,3 +107,21 @@ func (v vector[T]) all() iter.Seq[*T] {
 		}
 	}
 }
+
+// from walks the items in ascending or descending order of their ids. It starts at an id, which need not be in use.
+func (v vector[T]) from(start uint32, descending bool) iter.Seq[*T] {
+	return func(yield func(*T) bool) {
+		end := int64(len(v.chunks)) * vectorChunk
+		id := int64(start)
+		step := int64(1)
+		if descending {
+			id = min(id, end-1)
+			step = -1
+		}
+		for ; id >= 0 && id < end; id += step {
+			if item := v.get(uint32(id)); item != nil && !yield(item) {
+				return
+			}
+		}
+	}
+}
