@@ -55,6 +55,7 @@ func (c *conn) read012(h *Header, body []byte, r *Reply) (later bool, err error)
 	switch h.Code {
 	case wire.CodePing:
 		c.client.CheckLinks()
+		r.tellFloor(c.client.Routes.FloorForPing(h.Context.MetadataPosition))
 		return false, nil
 	case wire.CodePollMessages, v012.CodePollMessagesDeferred, v012.CodeFetchMessages:
 		if v012.External(body) { // such a group only stores offsets
@@ -95,10 +96,12 @@ func (c *conn) route012(body []byte, r *Reply) error {
 	}
 	route, err := c.client.Routes.Lookup(q, func(route command.Route, err error) {
 		r.frame = v012.AppendRoute(r.frame, route) // an error discards it
+		r.tellFloor(c.client.Routes.Floor())
 		r.sendDetached(err)
 	})
 	if err == nil {
 		r.frame = v012.AppendRoute(r.frame, route)
+		r.tellFloor(c.client.Routes.Floor())
 	}
 	return err
 }

@@ -87,12 +87,19 @@ func (c *conn) openSession(h *Header, body []byte, r *Reply) error {
 	default:
 		err = c.bind012(h, body, r)
 	}
-	if err == nil {
-		if c.version = client.Protocol; is012(c.version) {
-			c.identify(client)
-		}
+	if err != nil {
+		return err
 	}
-	return err
+	c.version = client.Protocol
+	if !is012(c.version) {
+		return nil
+	}
+	c.identify(client)
+	floor := c.client.Routes.Floor() // a new session has no routes, so it counts as told
+	if h.Operation != wire.OpRegister {
+		r.tellFloor(floor)
+	}
+	return nil
 }
 
 // refuseBind answers a bind that is not of protocol 0.12 as protocol 0.11 answers any unknown command.

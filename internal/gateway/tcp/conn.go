@@ -140,6 +140,13 @@ func (c *conn) Cork(on bool) {
 // clientLeft may be called from any goroutine, also while the reader waits for something else than the socket.
 func (c *conn) clientLeft() bool { return c.ended.Load() || socket.PeerClosed(c.nc) }
 
+// busy reports whether a request is in flight.
+func (c *conn) busy() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.requests > 0
+}
+
 // abort ends the connection from any goroutine without waiting.
 func (c *conn) abort() {
 	if c.aborted.CompareAndSwap(false, true) {

@@ -185,7 +185,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport, switched *broker.
 		_ = t.SetNoDelay(true) // the default of the library; said here because latency depends on it
 	}
 	c.awaitFirstFrame()
-	peer := broker.Peer{Transport: transport, Address: remote, Panicked: c.panicked, Left: c.clientLeft, Switched: switched}
+	peer := broker.Peer{Transport: transport, Address: remote, Panicked: c.panicked, Left: c.clientLeft, Busy: c.busy, Switched: switched}
 	c.backlog.Deep = true // the only client that pipelines is limited by bytes
 	peer.Arrival = func() (time.Time, time.Duration) { return g.epoch.Add(time.Duration(c.touched)), c.age }
 	if limited, ok := nc.(interface{ MaxFrame() int }); ok {

@@ -150,6 +150,7 @@ type Broker struct {
 	refusedConnections refusalHistory
 	unreachable        unreachableHistory
 	quotas             nodeQuotas
+	resets             routeResets
 
 	producerIDs producerIDs
 	kafkaOrder  coordinator.Connections
@@ -200,6 +201,7 @@ func New(cfg Config) *Broker {
 	b.userCreation.turn = make(chan struct{}, 1)
 	b.meters.init()
 	b.quotas.init(b)
+	b.resets.b = b
 	b.leases.b, b.leases.links = b, map[wire.U128]int{}
 	hasLinkCall.Handle(cfg.Router, b.serveHasLink)
 	leasesCall.Handle(cfg.Router, b.leases.accept)

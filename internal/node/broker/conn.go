@@ -36,6 +36,9 @@ type Peer struct {
 	// Left reports whether the client has stopped waiting for answers. A change that has had to wait then does not start. It is called from
 	// any goroutine, and must not block. May be nil.
 	Left func() bool
+	// Busy reports whether a request has been read and not answered. It is called from any goroutine, and must not block. A gateway that
+	// serves clients with [StickyRoutes] must set it, and Evicted.
+	Busy func() bool
 }
 
 // Gateways receive results in these types.

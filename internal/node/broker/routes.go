@@ -18,17 +18,31 @@ import (
 // requests. Its methods run on the connection's goroutine, unless they say otherwise.
 //
 // Some clients open their further links only after a random pause, and a request whose route names a node without a link waits for it.
-// Until such a session has a link to the primary, this node names itself as a proxy and forwards. A proxy route has a metadata position
-// below the client's, which keeps the client from caching it: its next lookup can name the primary, and no request has to be refused.
+// Until such a session has a link to the primary, this node names itself as a proxy and forwards.
 type Routes struct {
 	c        *Conn
 	expected expectation
-	proxies  atomic.Bool // the client can use proxy routes
+	usage    atomic.Uint32 // a RouteUse
+	reset    resetState
 
 	mu      sync.Mutex
 	links   map[uint64]linkState     // by node
 	proxied map[uint64]time.Duration // by the primary's node: when the last proxy route expires, since the broker's start
 }
+
+// RouteUse is how a client treats routes.
+type RouteUse uint32
+
+const (
+	// PrimaryRoutes is for a client that opens a link as soon as a route names it. Every route names the primary.
+	PrimaryRoutes RouteUse = iota
+	// SingleUseRoutes is for a client that uses a route below its metadata position once. It gets proxy routes of that kind, so its next
+	// lookup can name the primary, and no request has to be refused.
+	SingleUseRoutes
+	// StickyRoutes is for a client that keeps a route until a request is refused, even if it has no link to that node. It gets proxy routes
+	// that it caches, and [routeResets].
+	StickyRoutes
+)
 
 // expectation is the context that a request names. The zero value, for clients that name none, accepts every partition.
 type expectation struct {
@@ -74,10 +88,21 @@ const (
 	linkQueryWait = 25 * time.Millisecond
 	// proxyRouteAge is how long requests are forwarded after a proxy route was given, even if the link to the primary has opened since.
 	proxyRouteAge = time.Second
+	// maxViewAdvance keeps a view within its 32 bits.
+	maxViewAdvance = 1 << 30
 )
 
-// AllowProxies says whether the client can use proxy routes. Otherwise every route names the primary.
-func (r *Routes) AllowProxies(allowed bool) { r.proxies.Store(allowed) }
+// SetUse is called after each login and bind.
+func (r *Routes) SetUse(use RouteUse) {
+	r.usage.Store(uint32(use))
+	r.reset.dropped.Store(false)
+	if use == StickyRoutes {
+		resets := &r.c.b.resets
+		resets.start.Do(func() { r.c.b.spawn(resets.run) })
+	}
+}
+
+func (r *Routes) use() RouteUse { return RouteUse(r.usage.Load()) }
 
 // Expect sets the context of the next request, and waits until this node has applied the metadata that it refers to.
 func (r *Routes) Expect(want command.Context) error {
@@ -86,7 +111,7 @@ func (r *Routes) Expect(want command.Context) error {
 		c.extended.Store(true) // such a client never reuses a request number
 	}
 	r.expected = expectation{want, true}
-	if !c.caughtUp(want.MetadataPosition) {
+	if r.reset.dropped.Load() || !c.caughtUp(want.MetadataPosition) {
 		return wire.ErrTransientNotAccepted
 	}
 	if want.Incarnation > c.b.position() { // either this node lags, or no such partition was ever created
@@ -126,14 +151,14 @@ func (r *Routes) Lookup(q command.GetRoute, done func(command.Route, error)) (fo
 		return found, err
 	}
 	partial := command.Route{Incarnation: part.Created, MetadataPosition: position, Partitions: uint32(len(t.Partitions))}
-	if !part.Available() && c.Detached.start(func() { done(r.complete(partial, part, bound.client, known)) }) {
+	if !part.Available() && c.Detached.start(func() { done(r.complete(partial, part, bound, known)) }) {
 		return found, ErrDetached
 	}
-	return r.complete(partial, part, bound.client, known)
+	return r.complete(partial, part, bound, known)
 }
 
 // complete adds the node and the view to a route, on any goroutine. known is the client's metadata position.
-func (r *Routes) complete(found command.Route, part *route.Partition, client wire.U128, known uint64) (command.Route, error) {
+func (r *Routes) complete(found command.Route, part *route.Partition, bound *binding, known uint64) (command.Route, error) {
 	c, b := r.c, r.c.b
 	if !part.AwaitStart(c.ctx, partitionWait) {
 		return command.Route{}, wire.ErrTransientNotAccepted
@@ -142,11 +167,11 @@ func (r *Routes) complete(found command.Route, part *route.Partition, client wir
 	if part.Sole() {
 		l.Leader = self
 	}
-	found.View = uint32(2*l.Term + 1) // each term has two views, so that its primary supersedes its proxies
-	switch proxies := r.proxies.Load() && c.forwards() && !c.forwarded.Load(); {
+	found.View = uint32(2*(l.Term+r.viewAdvance(found, bound)) + 1) // each term has two views, so that its primary supersedes its proxies
+	switch proxies := r.use() != PrimaryRoutes && c.forwards() && !c.forwarded.Load(); {
 	case c.forwarded.Load() && l.Leader != 0:
 		found.Replica = soleReplica
-	case l.Leader == self, l.Leader != 0 && !proxies, r.reaches(l.Leader, client):
+	case l.Leader == self, l.Leader != 0 && b.cfg.Peers.Node(l.Leader).Callable() && (!proxies || r.reaches(l.Leader, bound.client)):
 		found.Replica = uint8(l.Leader - 1)
 	case !proxies, l.Leader == 0 && b.meta.Leadership().Leader == 0: // without any leader, this node may be cut off
 		return command.Route{}, wire.ErrTransientNotAccepted
@@ -154,10 +179,21 @@ func (r *Routes) complete(found command.Route, part *route.Partition, client wir
 		return command.Route{}, wire.ErrTransientNotAccepted
 	default:
 		found.View, found.Replica = found.View-1, uint8(self-1)
-		found.MetadataPosition = max(known, 1) - 1
+		if r.use() == SingleUseRoutes {
+			found.MetadataPosition = max(known, 1) - 1
+		}
 		r.becomeProxy(l.Leader)
 	}
 	return found, nil
+}
+
+// viewAdvance is added to the term in a view. A client accepts another node for a partition only with a higher view. After a reset, any
+// node must be able to become its proxy, also within a term, so the view rises with the metadata position.
+func (r *Routes) viewAdvance(found command.Route, bound *binding) uint64 {
+	if r.use() != StickyRoutes || !r.c.b.cfg.Metadata.Catalog().Supports(metadata.RisingViews) {
+		return 0
+	}
+	return min(max(found.MetadataPosition, bound.session)-bound.session, maxViewAdvance)
 }
 
 func (r *Routes) becomeProxy(primary uint64) {

@@ -34,11 +34,11 @@ type unreachableHistory struct {
 	history diagnosis.UnreachableNodes
 }
 
-// CheckLinks is called for each ping of protocol 0.12. The SDK that uses proxy routes dials the nodes of the roster that it reads after its
-// login, and sends no lookup until it has reached one. It does not learn of later nodes.
+// CheckLinks is called for each ping of protocol 0.12. A client with [SingleUseRoutes] dials the nodes of the roster that it reads after
+// its login, and sends no lookup until it has reached one. It does not learn of later nodes.
 func (c *Conn) CheckLinks() {
 	bound := c.bound.Load()
-	if bound == nil || c.linkChecks.found || !c.Routes.proxies.Load() {
+	if bound == nil || c.linkChecks.found || c.Routes.use() != SingleUseRoutes {
 		return
 	}
 	peers := c.b.cfg.Peers

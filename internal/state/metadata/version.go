@@ -57,6 +57,8 @@ const (
 	GuardedConsumers Feature = 16
 	// A user has sources, its allow ACLs end with its name, and a grant needs its stream or topic.
 	OwnedNames Feature = 16
+	// The views of routes can rise with the metadata position. The client would then refuse the routes of an older node.
+	RisingViews Feature = 16
 )
 
 // Version returns the cluster version that introduces f.

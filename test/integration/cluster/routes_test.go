@@ -165,17 +165,17 @@ func TestProtocol012RefusesCommandsOf011(t *testing.T) {
 	s.Must(link, &wire.GetStreams{})
 }
 
-func TestOnlyTheRustSDKGetsProxyRoutes(t *testing.T) {
+func TestProxyRoutesDependOnTheSDK(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n := fleet.StartNodes(f, nil)
 		stream, topic := n.TopicOn(n.Login(0), 1)
 		n.Move(stream, topic, 0, 1)
-		for sdk, want := range map[string][2]uint8{"rust-sdk": {0, 2}, "go-sdk": {1, 1}, "unknown": {1, 1}} {
+		for sdk, want := range map[string][2]uint8{"rust-sdk": {0, 2}, "go-sdk": {0, 2}, "unknown": {1, 1}} {
 			s := fleet.NewLeasedSession(t)
 			s.Sdk = sdk
 			for i, link := range []*fleet.Raw{s.Login(n.S[0], fleet.RootCredentials), s.Bind(n.S[2])} {
-				if r := s.Route(link, stream, topic); r.Replica != want[i] || (r.MetadataPosition >= s.Session) != (want[i] == 1) {
+				if r := s.Route(link, stream, topic); r.Replica != want[i] || (r.MetadataPosition < s.Session) != (sdk == "rust-sdk") {
 					t.Errorf("%s, link %d of session %d: %+v", sdk, i, s.Session, r)
 				}
 			}
