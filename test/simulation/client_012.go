@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,10 +16,12 @@ import (
 
 // The parts of protocol 0.12.2 that package wire does not have. docs/internals/protocol/protocol-0.12.md specifies them.
 const (
-	versionBlock012       = "\x02\x30\x00\x00\x08rust-sdk\x011" // version, SDK name, SDK version
+	version012            = 12290
+	codeBindSession       = 15
 	codeGetPartitionRoute = 105
 	offsetSize            = 48 // in the header of a request
 	offsetIncarnation     = 200
+	offsetPosition        = 216
 	pollContextSize       = 24 // in the reply to a poll
 
 	errNotPrimary wire.ErrorCode = 89
@@ -30,6 +33,7 @@ var errLinkLost = errors.New("the connection was lost")
 type session012 struct {
 	client wire.U128
 	secret [32]byte
+	sdk    string // "" = rust-sdk
 
 	mu       sync.Mutex
 	requests uint64
@@ -45,22 +49,33 @@ type link012 struct {
 	pending sync.Map // request number → chan reply012
 }
 
+// context012 is what a request expects of its partition and of the node's metadata.
+type context012 struct{ incarnation, position uint64 }
+
 type reply012 struct {
 	header wire.ReplyHeader
 	body   []byte
 }
 
-// login connects to a node. The caller must call receive before it sends requests, and close the connection.
-func (s *session012) login(ctx context.Context, n *node) (*link012, error) {
+func (s *session012) versionBlock() []byte {
+	return wire.ClientVersion{Protocol: version012, SDKName: cmp.Or(s.sdk, "rust-sdk"), SDKVersion: "1"}.Append(nil)
+}
+
+func dial012(ctx context.Context, n *node) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	conn, err := n.w.dialer(clientHost)(ctx, address(n.host, clientPort))
+	return n.w.dialer(clientHost)(ctx, address(n.host, clientPort))
+}
+
+// login connects to a node. The caller must call receive before it sends requests, and close the connection.
+func (s *session012) login(ctx context.Context, n *node) (*link012, error) {
+	conn, err := dial012(ctx, n)
 	if err != nil {
 		return nil, err
 	}
 	l := &link012{session012: s, conn: conn, node: n, lost: make(chan struct{})}
 	credentials := "\x04" + rootUser + "\x04" + rootPassword + "\x00\x00\x00\x00"
-	body := slices.Concat([]byte(versionBlock012), s.secret[:], []byte(credentials))
+	body := slices.Concat(s.versionBlock(), s.secret[:], []byte(credentials))
 	_, _ = conn.Write(l.frame(wire.RequestHeader{Operation: wire.OpRegister}, 0, body)) // the read fails too
 	_ = conn.SetReadDeadline(time.Now().Add(time.Second))
 	reply, err := l.read()
@@ -141,29 +156,43 @@ func (l *link012) receive() {
 	}
 }
 
-// do sends a request and waits for the reply. It drops the connection if the node is silent, or if another node is needed.
+// do is exchange for a client with one link, which it drops if another node is needed.
 func (l *link012) do(ctx context.Context, h wire.RequestHeader, incarnation uint64, body []byte) ([]byte, error) {
+	reply, err := l.exchange(ctx, h, context012{incarnation: incarnation}, body)
+	if err != nil {
+		return nil, err
+	}
+	if status := reply.header.Status; status == errNotPrimary || status == wire.ErrUnauthenticated {
+		_ = l.conn.Close()
+	}
+	return reply.result()
+}
+
+// exchange sends a request and waits for the reply. It drops the connection if the node is silent.
+func (l *link012) exchange(ctx context.Context, h wire.RequestHeader, at context012, body []byte) (reply012, error) {
 	replied := make(chan reply012, 1)
 	l.pending.Store(h.Request, replied)
-	_, _ = l.conn.Write(l.frame(h, incarnation, body)) // receive notices a failure
+	frame := l.frame(h, at.incarnation, body)
+	binary.LittleEndian.PutUint64(frame[offsetPosition:], at.position)
+	_, _ = l.conn.Write(frame) // receive notices a failure
 	select {
 	case reply := <-replied:
-		if status := reply.header.Status; status == errNotPrimary || status == wire.ErrUnauthenticated {
-			_ = l.conn.Close()
-		}
-		return reply.result()
+		return reply, nil
 	case <-time.After(patience - grace):
 		_ = l.conn.Close()
 	case <-l.lost:
 	case <-ctx.Done():
 	}
-	return nil, errLinkLost
+	return reply012{}, errLinkLost
+}
+
+func routeQuery(stream, topic string, partition uint32) []byte {
+	return binary.LittleEndian.AppendUint32(wire.Name(topic).Append(wire.Name(stream).Append(nil)), partition)
 }
 
 // incarnation looks up a partition's route, and returns what its requests must name.
 func (l *link012) incarnation(ctx context.Context, stream, topic string, partition uint32) (uint64, error) {
-	body := binary.LittleEndian.AppendUint32(wire.Name(topic).Append(wire.Name(stream).Append(nil)), partition)
-	route, err := l.do(ctx, l.newRequest(codeGetPartitionRoute), 0, body)
+	route, err := l.do(ctx, l.newRequest(codeGetPartitionRoute), 0, routeQuery(stream, topic, partition))
 	if err != nil {
 		return 0, err
 	}

@@ -52,7 +52,7 @@ var workloads = []workload{
 	{name: "pipeline", run: runPipeline},
 	{name: "scheduled backups", run: backUpRegularly},
 	{name: "topic churn", run: churnTopics},
-	{name: "protocol 0.12", run: useProtocol012, unrouted: true, sometimes: []string{"send repeated"}},
+	{name: "protocol 0.12", run: useProtocol012, unrouted: true, sometimes: []string{"send repeated", "sticky routes"}},
 	{name: "protocol 0.11", run: useProtocol011, unrouted: true, sometimes: []string{"send repeated", "one request number"}},
 	{name: httpWorkload, run: useHTTP, unrouted: true, sometimes: []string{"outcome unknown", "commit"}},
 	{name: "inspector", run: inspect},

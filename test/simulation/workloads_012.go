@@ -13,8 +13,18 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// useProtocol012 sends to and polls all partitions of a topic concurrently, over one connection to a node that forwards.
+// useProtocol012 is a client of one of the two kinds whose routes the nodes treat specially.
 func useProtocol012(a *actor) {
+	if a.plan.Cluster.Forwarded || a.plan.Cluster.Nodes == 1 || oneIn(a.rng, 2) {
+		useOneLink(a)
+		return
+	}
+	a.saw("sticky routes")
+	useStickyRoutes(a)
+}
+
+// useOneLink sends to and polls all partitions of a topic concurrently, over one connection to a node that forwards.
+func useOneLink(a *actor) {
 	session := &session012{client: wire.NewID(), secret: [32]byte{1}}
 	var current atomic.Pointer[link012]
 	defer a.helpers.Wait()
@@ -58,11 +68,7 @@ func (a *actor) send012(current *atomic.Pointer[link012], p model.Partition) {
 		return
 	}
 	s := a.newSend(p, a.steady.Load() && first.node.reachable() && len(a.reachable()) >= len(a.members())-1)
-	m := a.message(s)
-	batch, _ := wire.BuildBatch(nil, []wire.Message{{ID: m.ID, Payload: m.Payload, Headers: m.Headers}}) // it is within all limits
-	body := (&wire.SendMessages{
-		Stream: wire.Name(stream), Topic: wire.Name(p.Topic), Partitioning: wire.PartitionID(p.ID), Batch: batch,
-	}).Append(nil)
+	body := a.sendBody(s)
 	if a.sendInSession(current, first, s, body) {
 		return
 	}
@@ -74,6 +80,14 @@ func (a *actor) send012(current *atomic.Pointer[link012], p model.Partition) {
 		}
 	}
 	a.history.Finish(s, model.Refused, 0)
+}
+
+func (a *actor) sendBody(s *model.Send) []byte {
+	m := a.message(s)
+	batch, _ := wire.BuildBatch(nil, []wire.Message{{ID: m.ID, Payload: m.Payload, Headers: m.Headers}}) // it is within all limits
+	return (&wire.SendMessages{
+		Stream: wire.Name(stream), Topic: wire.Name(s.Partition.Topic), Partitioning: wire.PartitionID(s.Partition.ID), Batch: batch,
+	}).Append(nil)
 }
 
 // sendInSession repeats a send, with the same request number and in the session of first, until its outcome is certain or the time is up.
@@ -162,8 +176,7 @@ func misbehave(a *actor) {
 		}
 		socketOf(l.conn).LimitWindow(4 << 10)
 		incarnation := uint64(0)
-		body := binary.LittleEndian.AppendUint32(wire.Name(a.topic.name).Append(wire.Name(stream).Append(nil)), 0)
-		_, _ = l.conn.Write(l.frame(l.newRequest(codeGetPartitionRoute), 0, body))
+		_, _ = l.conn.Write(l.frame(l.newRequest(codeGetPartitionRoute), 0, routeQuery(stream, a.topic.name, 0)))
 		_ = l.conn.SetReadDeadline(time.Now().Add(patience))
 		if route, err := l.read(); err == nil && len(route.body) >= 8 {
 			incarnation = binary.LittleEndian.Uint64(route.body)

@@ -14,4 +14,8 @@ var defaultBugs = []bug{
 	{"failed-job-discarded", []edit{
 		before("internal/state/share/acknowledge.go", "d.replayed.remove(s)", "if planted { d.finish(s, state); return }"),
 	}},
+	// A client that keeps its routes is not told that a node is lost.
+	{"dead-route-kept", []edit{
+		{"internal/node/broker/routes.go", "if use == StickyRoutes {", "if use == StickyRoutes && !planted {"},
+	}},
 }
