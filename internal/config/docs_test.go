@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"slices"
@@ -79,7 +80,7 @@ func renderIggyKeys() string {
 	var ignored []string
 	for _, path := range slices.Sorted(maps.Keys(inert)) {
 		if unsupported[path] != "" || slices.Contains(mustBeFalse, path) {
-			text += testdoc.Row(testdoc.Code(path), "Not implemented, so it must be "+testdoc.Code(inert[path][0]))
+			text += testdoc.Row(testdoc.Code(path), "Not implemented, so it must be "+testdoc.Code(cmp.Or(inert[path][0], `""`)))
 		} else {
 			ignored = append(ignored, testdoc.Code(path))
 		}

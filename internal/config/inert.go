@@ -18,7 +18,7 @@ var inert = map[string][]string{
 	"system.compression.allow_override": {"false"}, "system.compression.default_algorithm": {"none"},
 	"system.segment.archive_expired": {"false"}, "system.segment.cache_indexes": {"open_segment"},
 	"system.recovery.recreate_missing_state": {"false"},
-	"metadata.prepare_queue_depth":           {"32"}, "metadata.journal_slots": {"1024"},
+	"metadata.prepare_queue_depth":           {"32"}, "metadata.journal_slots": {"1024", "65536"},
 	"partition.prepare_queue_depth": {"32"}, "partition.wal_bytes_max": {"256 MiB"}, "partition.wal_group_commit_delay_micros": {"0"},
 	"partition.offset_reservation_lease": {"65536"}, "partition.evicted_ring_capacity": {"4096", "65536"},
 	"partition.evicted_ring_bytes_max": {"16 MiB", "64 MiB"}, "partition.transfer_served_cache_bytes_max": {"2176 MiB"},
@@ -42,8 +42,58 @@ var inert = map[string][]string{
 	"metadata.change_log_resource_capacity": {"65536"}, "metadata.change_log_activity_capacity": {"16384"},
 	"encryption.retired_kek_fingerprints": {"[]", ""},
 
-	// Their defaults are not known, so every value is reported.
-	"cluster.coordinator.replica_connections_per_peer": {}, "partition.repair_memory_bytes_max": {}, "sharding.partition_io_capacity": {},
+	"external_auth.credential_types":                   {"[username_password]"},
+	"cluster.coordinator.replica_connections_per_peer": {"1"},
+	"message_bus.client_request_queue_bytes_max":       {"256 MiB"},
+	"message_bus.client_write_stall_timeout":           {"30 s"},
+	"partition.repair_memory_bytes_max":                {"1 GiB"},
+	"sharding.partition_io_capacity":                   {"16"},
+	"sharding.partition_io_bytes_max":                  {"8 GiB"},
+	"sharding.poll_completion_capacity":                {"1024"},
+
+	// The release after Iggy 0.10
+	"cluster.commit_heartbeat_grid":                      {"100 ms"},
+	"cluster.commit_busy_heartbeat_interval":             {"500 ms"},
+	"cluster.commit_busy_heartbeat_timeout":              {"5 s"},
+	"cluster.commit_idle_heartbeat_interval":             {"1 s"},
+	"cluster.commit_idle_heartbeat_timeout":              {"12 s"},
+	"cluster.coordinator.skip_shard_zero_for_partitions": {"false"},
+	"cluster.join.enabled":                               {"false"},
+	"cluster.join.seeds":                                 {"[]"},
+	"cluster.join.operation_id":                          {"0"},
+	"cluster.join.endpoint":                              {""},
+	"cluster.join.secret":                                {""},
+	"cluster.migration.attestation_key_file":             {""},
+	"cluster.overload.window":                            {"10 s"},
+	"cluster.overload.ticks_run_percent_min":             {"70"},
+	"cluster.overload.tick_lateness_p99_max":             {"250 ms"},
+	"cluster.overload.entry_interval":                    {"30 s"},
+	"cluster.overload.recovery_interval":                 {"60 s"},
+	"cluster.overload.recovery_tick_lateness_p99_max":    {"10 ms"},
+	"cluster.tls.voter_certificate_sha256":               {"[]"},
+	"geo.origin":                                         {""},
+	"http.metrics.topic_gauges":                          {"true"},
+	"http.oidc.enabled":                                  {"false"},
+	"http.oidc.display_name":                             {"SSO"},
+	"http.oidc.issuer":                                   {""},
+	"http.oidc.client_id":                                {""},
+	"http.oidc.client_secret":                            {""},
+	"http.oidc.public_url":                               {""},
+	"http.oidc.scopes":                                   {"[openid email profile]"},
+	"http.oidc.username_claim":                           {"email"},
+	"http.oidc.required_claims":                          {"map[]"},
+	"ipc.enabled":                                        {"true", "false"},
+	"ipc.chunk_size":                                     {"64 KiB"},
+	"node.free_space_reserve":                            {"1 GiB"},
+	"partition.disk_io":                                  {"buffered"},
+	"partition.journal_memory_node_bytes_max":            {"8 GiB"},
+	"partition.checkpoint_idle_delay":                    {"30 s"},
+	"partition.checkpoint_max_delay":                     {"5 m"},
+	"partition.wal_reload_node_bytes_max":                {"4 GiB"},
+	"sharding.shutdown_primary_handoff_timeout":          {"15 s"},
+	"tcp.tls.client_auth.mode":                           {"disabled"},
+	"tcp.tls.client_auth.ca_file":                        {""},
+	"tiered_storage.backend":                             {"none"},
 }
 
 // unsupported are inert keys that are refused unless they have their default, with the reason.
@@ -51,6 +101,32 @@ var unsupported = map[string]string{
 	"external_auth.enabled": "expected false: the external authentication callout is not implemented",
 	"encryption.retired_kek_fingerprints": "expected an empty list: there are no wrapped stream keys, " +
 		"so keep an old key in encryption.previous_keys until its messages have expired",
+	"cluster.join.enabled":                   "expected false: " + joinRemedy,
+	"cluster.join.seeds":                     "expected an empty list: " + joinRemedy,
+	"cluster.migration.attestation_key_file": "expected nothing: Iggy's migration is not implemented; use whippet import iggy",
+	"cluster.tls.voter_certificate_sha256": "expected an empty list: certificates cannot be pinned; " +
+		"set cluster.tls.ca_file to a CA that signs only the certificates of this cluster's nodes",
+	"geo.origin":               "expected nothing: geo topics are not implemented; use a mirror to copy topics between clusters",
+	"http.oidc.enabled":        "expected false: configure single sign-on in http.jwt.trusted_issuers",
+	"tcp.tls.client_auth.mode": "expected disabled: only Kafka's listeners verify client certificates, with kafka.tls.client_auth",
+	"tiered_storage.backend":   "expected none: configure tiered storage with tiered.location",
+}
+
+// joinKey is a list of addresses here, and a table in Iggy's files.
+const joinKey = "cluster.join"
+
+const joinRemedy = `to add this node to a cluster, replace the table with the TCP addresses of its nodes: cluster.join = ["node-1:8090"]`
+
+// takeJoinTable reads Iggy's form of cluster.join. An unknown key is refused, because a node that was meant to join would start on its own.
+func (l *loader) takeJoinTable(table map[string]any, where func(string) string) {
+	for name, v := range table {
+		path := joinKey + "." + name
+		if values, ok := inert[path]; ok {
+			l.useless(path, v, where(path), values...)
+		} else {
+			l.problem(&Problem{Key: path, Takes: "is unknown: " + joinRemedy, Where: where(path)})
+		}
+	}
 }
 
 // mustBeFalse are inert keys whose true would promise what does not happen.

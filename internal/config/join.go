@@ -27,7 +27,7 @@ func joinKeys() []key {
 		str("node.machine", "", func(c *Config) *string { return &c.Machine }, short),
 		str("node.instance", "", func(c *Config) *string { return &c.Instance }, short),
 		str("node.password_rotation_file", "a file", func(c *Config) *string { return &c.PasswordRotationFile }),
-		list("cluster.join", "a list of addresses such as node-1:8090", func(c *Config) *[]string { return &c.Cluster.Join }),
+		list(joinKey, "a list of addresses such as node-1:8090", func(c *Config) *[]string { return &c.Cluster.Join }),
 		str("cluster.address", "", func(c *Config) *string { return &c.Cluster.Address },
 			rule[string]{"an address such as 10.0.0.5:18090 or node-1:18090", func(s string) bool {
 				host, port, err := net.SplitHostPort(s)

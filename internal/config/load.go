@@ -347,6 +347,10 @@ func (l *loader) walk(prefix string, m map[string]any, where func(string) string
 		if prefix != "" {
 			path = prefix + "." + name
 		}
+		if table, ok := v.(map[string]any); ok && path == joinKey {
+			l.takeJoinTable(table, where)
+			continue
+		}
 		if present, ok := l.present(path); ok {
 			known(present, v)
 			continue
