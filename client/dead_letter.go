@@ -85,6 +85,6 @@ func deadLetterForms(m *Received, provenance wire.Headers) []wire.Message {
 // breaksSizeLimit reports whether a send was refused, by the client or the server, for the size of a message.
 func breaksSizeLimit(err error) bool {
 	return !errors.Is(err, ErrOutcomeUnknown) && slices.ContainsFunc([]error{
-		ErrMessageTooLarge, wire.ErrTooBigMessagePayload, wire.ErrTooBigUserHeaders, wire.ErrInvalidMessagePayloadLength,
+		ErrMessageTooLarge, wire.ErrTooBigMessagePayload, wire.ErrTooBigUserHeaders,
 	}, func(limit error) bool { return errors.Is(err, limit) })
 }

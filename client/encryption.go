@@ -46,14 +46,17 @@ func (s *sealer) seal(m *wire.Message) error {
 	if len(m.Headers) > 0 {
 		headers = m.Headers.AppendSorted(nil)
 	}
-	m.Payload, m.Headers, m.HeadersBytes, m.Opaque = s.encrypt(m.Payload), nil, s.encrypt(headers), true
+	m.Payload = s.encrypt(m.Payload)
+	m.Headers = nil
+	m.HeadersBytes = nil
+	m.Opaque = true
+	if len(headers) > 0 {
+		m.HeadersBytes = s.encrypt(headers)
+	}
 	return nil
 }
 
 func (s *sealer) encrypt(plain []byte) []byte {
-	if len(plain) == 0 {
-		return nil
-	}
 	nonce := make([]byte, s.aead.NonceSize(), s.aead.NonceSize()+len(plain)+s.aead.Overhead())
 	_, _ = rand.Read(nonce) // never fails
 	return s.aead.Seal(nonce, nonce, plain, nil)
@@ -64,7 +67,7 @@ func (s *sealer) decrypt(sealed []byte) ([]byte, error) {
 	if len(sealed) < n+s.aead.Overhead() {
 		return nil, wire.ErrCannotDecryptData
 	}
-	plain, err := s.aead.Open(nil, sealed[:n], sealed[n:], nil)
+	plain, err := s.aead.Open([]byte{}, sealed[:n], sealed[n:], nil) // an empty payload is not nil
 	if err != nil {
 		return nil, wire.ErrCannotDecryptData
 	}

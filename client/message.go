@@ -14,7 +14,7 @@ import (
 type Message struct {
 	// ID identifies the message. If it is zero, the client generates one. Servers do not interpret it.
 	ID wire.U128
-	// Payload has 1 to 64,000,000 bytes.
+	// Payload has at most 64,000,000 bytes. It may be empty, but nil is refused: to delete a key, send a [Tombstone].
 	Payload []byte
 	// Headers are the user headers, at most 100,000 bytes when encoded. HeadersBytes is the encoded form, which is used if Headers is
 	// empty.

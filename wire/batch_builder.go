@@ -6,7 +6,7 @@ import "math"
 type Message struct {
 	ID              U128   // 0 = generate one
 	OriginTimestamp uint64 // microseconds
-	Payload         []byte // 1..MaxPayloadSize bytes
+	Payload         []byte // at most MaxPayloadSize bytes; it may be empty, but not nil
 	Headers         Headers
 	HeadersBytes    []byte // encoded headers, used as they are when Headers is empty
 	// Opaque means that HeadersBytes is encrypted, and is not validated.
@@ -60,11 +60,11 @@ func MessageSize(m *Message) int {
 	return n + len(m.HeadersBytes)
 }
 
-// CheckMessage checks the limits of a message. It returns ErrInvalidMessagePayloadLength for an empty payload, ErrTooBigMessagePayload or
+// CheckMessage checks the limits of a message. It returns ErrInvalidMessagePayloadLength for a nil payload, ErrTooBigMessagePayload or
 // ErrTooBigUserHeaders for an oversized payload or headers, and ErrInvalidHeaderKey or ErrInvalidHeaderValue for an invalid header.
 func CheckMessage(m *Message) error {
 	switch {
-	case len(m.Payload) == 0:
+	case m.Payload == nil: // probably forgotten, or meant as a tombstone
 		return ErrInvalidMessagePayloadLength
 	case len(m.Payload) > MaxPayloadSize:
 		return ErrTooBigMessagePayload

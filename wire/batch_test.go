@@ -178,7 +178,8 @@ func TestBuilderLimits(t *testing.T) {
 		m    Message
 		want error
 	}{
-		{"empty payload", Message{}, ErrInvalidMessagePayloadLength},
+		{"no payload", Message{}, ErrInvalidMessagePayloadLength},
+		{"empty payload", Message{Payload: []byte{}}, nil},
 		{"one byte", Message{Payload: big[:1]}, nil},
 		{"payload too big", Message{Payload: big}, ErrTooBigMessagePayload},
 		{"largest headers", Message{Payload: big[:1], Headers: full}, nil},

@@ -199,7 +199,7 @@ func errorText(c ErrorCode) string {
 	case ErrTooManyMessages:
 		return "the batch holds too many messages or bytes"
 	case ErrEmptyMessagePayload, ErrInvalidMessagePayloadLength:
-		return "a message must hold at least one byte"
+		return "a message needs a payload, which may be empty"
 	case ErrInvalidMessageChecksum:
 		return "a message is corrupt: its checksum does not match"
 	case ErrInvalidKeyValueLength:

@@ -184,7 +184,8 @@ func TestUnreadableRequests(t *testing.T) {
 		{"POST" + messages, `{"partitioning":{"kind":"balanced","value":""},"messages":[{"id":1.5,"payload":"eA=="}]}`, 422},
 		{"POST" + messages, `{"partitioning":{"kind":"sideways","value":""},"messages":[{"payload":"eA=="}]}`, 422},
 		{"POST" + messages, `{"partitioning":{"kind":"balanced","value":""},"messages":[{"payload":"eA==","user_headers":[{"key":{"kind":"mood","value":"eA=="},"value":{"kind":"raw","value":"eA=="}}]}]}`, 422},
-		{"POST" + messages, `{"partitioning":{"kind":"balanced","value":""},"messages":[{"payload":""}]}`, 400},
+		{"POST" + messages, `{"partitioning":{"kind":"balanced","value":""},"messages":[{}]}`, 400},
+		{"POST" + messages, `{"partitioning":{"kind":"balanced","value":""},"messages":[{"payload":null}]}`, 400},
 		{"POST" + messages + "?ack=maybe", produce(0, "eA=="), 400},
 		{"GET" + messages + "?consumer_id=", "", 400},
 		{"GET" + messages + "?consumer_id=1&count=x", "", 400},
@@ -202,5 +203,16 @@ func TestUnreadableRequests(t *testing.T) {
 	r.Header.Set("Authorization", "Bearer "+root.token)
 	if a := root.send(r); a.status != 415 {
 		t.Errorf("without a content type: %d", a.status)
+	}
+}
+
+func TestEmptyPayload(t *testing.T) {
+	t.Parallel()
+	root := startAsRoot(t)
+	root.topic()
+	root.want(201, "POST"+messages, produce(0, ""))
+	a := root.want(200, "GET"+messages+"?partition_id=0", "")
+	if a.at("messages", 0, "payload") != "" {
+		t.Errorf("polled %s", a.body)
 	}
 }

@@ -27,6 +27,7 @@ func TestFormsOfDeadLetters(t *testing.T) {
 		"envelope":             {deadRecord(bytes.Repeat(k, 300), v), true, true, "7"},
 		"dead twice":           {deadRecord(k, v, earlier), true, true, "7"},
 		"encrypted headers":    {DeadLetter{MessageView: wire.MessageView{Payload: v, HeadersBytes: []byte("???")}}, true, true, "0"},
+		"empty payload":        {DeadLetter{MessageView: wire.MessageView{Payload: []byte{}}}, true, true, "0"},
 		"no space for headers": {deadRecord(k, make([]byte, 3600)), true, true, ""},
 		"too large":            {deadRecord(k, make([]byte, 5000)), true, false, "7"},
 		"copying is off":       {deadRecord(k, v), false, false, "7"},

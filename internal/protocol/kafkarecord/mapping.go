@@ -25,7 +25,7 @@ const (
 	ValueNull  = "null"
 	ValueEmpty = "empty"
 
-	// Placeholder is the payload for a null or empty value, since a message must have one.
+	// Placeholder is the payload for a null or empty value, since Iggy 0.9 and 0.10 expect at least one byte.
 	Placeholder = "\x00"
 )
 

@@ -201,15 +201,18 @@ func TestEncryptingClient(t *testing.T) {
 		if _, err := c.Producer("s", topic).Send(ctx, client.Message{Payload: []byte("hidden too")}); err != nil {
 			t.Fatal(err)
 		}
+		if _, err := c.Producer("s", topic).Send(ctx, client.Message{Payload: []byte{}}); err != nil {
+			t.Fatal(err)
+		}
 		if _, err := c.Producer("s", topic).Send(ctx, client.Message{}); !errors.Is(err, wire.ErrInvalidMessagePayloadLength) {
-			t.Errorf("an empty message: %v", err)
+			t.Errorf("a message without a payload: %v", err)
 		}
 		for _, url := range urls {
 			for _, tt := range []struct {
 				key  []byte
 				want string
 				err  error
-			}{{key, "hidden[{who hidden}] hidden too[] ", nil}, {other, "", wire.ErrCannotDecryptData}, {nil, "", nil}} {
+			}{{key, "hidden[{who hidden}] hidden too[] [] ", nil}, {other, "", wire.ErrCannotDecryptData}, {nil, "", nil}} {
 				got := ""
 				request := client.PollRequest{Stream: "s", Topic: topic, Strategy: wire.FromFirst()}
 				polled, err := connect(url, tt.key).Poll(ctx, request)
