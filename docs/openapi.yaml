@@ -509,9 +509,21 @@ paths:
       summary: List users.
       parameters:
         - {name: include, in: query, description: Add the pin of each user's id, schema: {type: string, enum: [pin]}}
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Order"}
+        - {$ref: "#/components/parameters/Descending"}
+        - {$ref: "#/components/parameters/NameFilter"}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
-        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/User"}}}}}
+        "200":
+          description: A page if the request has `limit` or `cursor`, and otherwise an array of all matching entries
+          content:
+            application/json:
+              schema:
+                oneOf:
+                  - {type: array, items: {$ref: "#/components/schemas/User"}}
+                  - allOf: [{$ref: "#/components/schemas/Page"}, {properties: {items: {type: array, items: {$ref: "#/components/schemas/User"}}}}]
         default: {$ref: "#/components/responses/Error"}
     post:
       summary: Create a user.
@@ -664,11 +676,23 @@ paths:
         default: {$ref: "#/components/responses/Error"}
   /streams:
     get:
-      summary: List streams.
+      summary: List the streams that the user may read.
       parameters:
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Order"}
+        - {$ref: "#/components/parameters/Descending"}
+        - {$ref: "#/components/parameters/NameFilter"}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
-        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Stream"}}}}}
+        "200":
+          description: A page if the request has `limit` or `cursor`, and otherwise an array of all matching entries
+          content:
+            application/json:
+              schema:
+                oneOf:
+                  - {type: array, items: {$ref: "#/components/schemas/Stream"}}
+                  - allOf: [{$ref: "#/components/schemas/Page"}, {properties: {items: {type: array, items: {$ref: "#/components/schemas/Stream"}}}}]
         default: {$ref: "#/components/responses/Error"}
     post:
       summary: Create a stream.
@@ -709,11 +733,23 @@ paths:
     parameters:
       - {name: stream_id, in: path, required: true, schema: {type: string}}
     get:
-      summary: List the topics of a stream. The list is empty if the stream does not exist.
+      summary: List the topics of a stream that the user may read. If the stream does not exist, the list is empty, or 404 with a `cursor`.
       parameters:
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Order"}
+        - {$ref: "#/components/parameters/Descending"}
+        - {$ref: "#/components/parameters/NameFilter"}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
-        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Topic"}}}}}
+        "200":
+          description: A page if the request has `limit` or `cursor`, and otherwise an array of all matching entries
+          content:
+            application/json:
+              schema:
+                oneOf:
+                  - {type: array, items: {$ref: "#/components/schemas/Topic"}}
+                  - allOf: [{$ref: "#/components/schemas/Page"}, {properties: {items: {type: array, items: {$ref: "#/components/schemas/Topic"}}}}]
         default: {$ref: "#/components/responses/Error"}
     post:
       summary: Create a topic. An expiry or size limit of 0 selects the server's default.
@@ -758,8 +794,20 @@ paths:
       - {name: topic_id, in: path, required: true, schema: {type: string}}
     get:
       summary: List the partitions of a topic with their offsets, replicas and replica lag.
+      parameters:
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Order"}
+        - {$ref: "#/components/parameters/Descending"}
       responses:
-        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/PartitionState"}}}}}
+        "200":
+          description: An array of all partitions. With any of these parameters, a page of the partitions as the topic's route describes them
+          content:
+            application/json:
+              schema:
+                oneOf:
+                  - {type: array, items: {$ref: "#/components/schemas/PartitionState"}}
+                  - allOf: [{$ref: "#/components/schemas/Page"}, {properties: {items: {type: array, items: {$ref: "#/components/schemas/Partition"}}}}]
         default: {$ref: "#/components/responses/Error"}
     post:
       summary: Add partitions.
@@ -1416,9 +1464,21 @@ paths:
     get:
       summary: List the consumer groups of a topic.
       parameters:
+        - {$ref: "#/components/parameters/Limit"}
+        - {$ref: "#/components/parameters/Cursor"}
+        - {$ref: "#/components/parameters/Order"}
+        - {$ref: "#/components/parameters/Descending"}
+        - {$ref: "#/components/parameters/NameFilter"}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
-        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/ConsumerGroup"}}}}}
+        "200":
+          description: A page if the request has `limit` or `cursor`, and otherwise an array of all matching entries
+          content:
+            application/json:
+              schema:
+                oneOf:
+                  - {type: array, items: {$ref: "#/components/schemas/ConsumerGroup"}}
+                  - allOf: [{$ref: "#/components/schemas/Page"}, {properties: {items: {type: array, items: {$ref: "#/components/schemas/ConsumerGroup"}}}}]
         default: {$ref: "#/components/responses/Error"}
     post:
       summary: Create a consumer group.
@@ -1463,6 +1523,15 @@ components:
       in: query
       description: The `context` of an earlier response, as JSON text. A stale one is refused with 409 and error 87.
       schema: {type: string}
+    Limit: {name: limit, in: query, description: The maximum number of entries in the page, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+    Cursor: {name: cursor, in: query, description: The `next` of the previous page. Repeat the other parameters with it., schema: {type: string}}
+    Order:
+      name: order
+      in: query
+      description: Sort by id or by creation time. Consumer groups and partitions are always sorted by id.
+      schema: {type: string, enum: [id, created], default: id}
+    Descending: {name: descending, in: query, schema: {type: boolean, default: false}}
+    NameFilter: {name: name, in: query, description: A case-sensitive substring of the names to return, schema: {type: string, minLength: 1, maxLength: 255}}
     Consistency:
       name: consistency
       in: query
@@ -1471,6 +1540,13 @@ components:
   responses:
     Error: {description: The request failed, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}, text/plain: {schema: {type: string}}}}
   schemas:
+    Page:
+      type: object
+      additionalProperties: false
+      required: [items]
+      properties:
+        items: {type: array, items: {}}
+        next: {type: string, description: The `cursor` of the next page. The last page has none.}
     ProviderSession: {type: object, required: [session], properties: {session: {type: string}}, example: {session: SESSION}}
     ProviderLogin:
       type: object
@@ -2278,7 +2354,7 @@ components:
       additionalProperties: false
       properties:
         key: {type: string, format: byte, description: "A key of 1 to 255 bytes to store with the message, as a compacted topic and an ordered queue require"}
-        tombstone: {type: boolean, description: Delete the key from a compacted topic. Every other message needs a payload.}
+        tombstone: {type: boolean, description: "Delete the key from a compacted topic. Every other message needs a payload, which may be empty."}
         id:
           description: |
             An unsigned 128-bit number, bare or as a string, or a UUID (32 hexadecimal digits). A string of decimal digits is always a

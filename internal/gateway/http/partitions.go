@@ -32,8 +32,11 @@ type replicaState struct {
 	Lag       *uint64 `json:"lag"` // committed log entries that it lacks; nil = unknown
 }
 
-// listPartitions describes the partitions of a topic.
+// listPartitions describes the partitions of a topic. Iggy's clients ask for a page, whose entries have other fields.
 func listPartitions(c *call) error {
+	if c.hasPageParameters() {
+		return partitionsPage(c)
+	}
 	stream, topic := c.stream(), c.topic()
 	if c.err != nil {
 		return c.err

@@ -63,7 +63,7 @@ func (c *call) listedPins() func(wire.Object) wire.Pins {
 
 func listUsers(c *call) error {
 	pin := c.listedPins()
-	return read(func(*call) *wire.GetUsers { return &wire.GetUsers{} }, func(reply *wire.Users) apijson.Users {
+	return readList(func(*call) *wire.GetUsers { return &wire.GetUsers{} }, func(reply *wire.Users) apijson.Users {
 		users := apijson.UsersOf(reply)
 		for i, u := range users {
 			users[i].Pin = pin(wire.Object{Kind: wire.ObjectUser, Name: wire.ID(u.ID)}).Text()

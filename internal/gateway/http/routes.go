@@ -129,13 +129,13 @@ var routes = []route{
 	{"POST " + ofKafkaTopic + "/configs/preview", previewKafkaConfigs, false},
 	{"DELETE " + ofKafkaTopic + "/partitions/{partition_id}/records", deleteRecords, false},
 
-	{"GET /streams", read(func(*call) *wire.GetStreams { return &wire.GetStreams{} }, apijson.StreamsOf), false},
+	{"GET /streams", readList(func(*call) *wire.GetStreams { return &wire.GetStreams{} }, apijson.StreamsOf), false},
 	{"POST /streams", create(createStream, apijson.StreamDetailsOf), false},
 	{"GET " + ofStream, read(func(c *call) *wire.GetStream { return &wire.GetStream{Stream: c.stream()} }, apijson.StreamDetailsOf), false},
 	{"PUT " + ofStream, update(wire.ScopeStream, updateStream), false},
 	{"DELETE " + ofStream, change(func(c *call) *wire.DeleteStream { return &wire.DeleteStream{Stream: c.stream()} }), false},
 	{"DELETE " + ofStream + "/purge", change(func(c *call) *wire.PurgeStream { return &wire.PurgeStream{Stream: c.stream()} }), false},
-	{"GET " + ofStream + "/topics", read(func(c *call) *wire.GetTopics {
+	{"GET " + ofStream + "/topics", readList(func(c *call) *wire.GetTopics {
 		return &wire.GetTopics{Stream: c.stream()}
 	}, apijson.TopicsOf), false},
 	{"POST " + ofStream + "/topics", postTopic, false},
@@ -201,7 +201,7 @@ var routes = []route{
 	}, apijson.OffsetOf), false},
 	{"PUT " + ofTopic + "/consumer-offsets", storeOffset, false},
 	{"DELETE " + ofTopic + "/consumer-offsets/{consumer_id}", deleteOffset, false},
-	{"GET " + ofTopic + "/consumer-groups", read(func(c *call) *wire.GetConsumerGroups {
+	{"GET " + ofTopic + "/consumer-groups", readList(func(c *call) *wire.GetConsumerGroups {
 		return &wire.GetConsumerGroups{Stream: c.stream(), Topic: c.topic()}
 	}, apijson.GroupsOf), false},
 	{"POST " + ofTopic + "/consumer-groups", create(func(c *call) *wire.CreateConsumerGroup {
