@@ -169,7 +169,7 @@ func onTopic(f fixture, r TopicRights) *Permissions {
 	return onStream(f, StreamRights{Topics: map[uint32]TopicRights{f.topic: r}})
 }
 
-// Permissions on a stream apply only to that stream, and do not allow listing all streams.
+// Permissions on a stream apply only to that stream, and the list of streams has no other.
 func TestF11OneStream(t *testing.T) {
 	each(t, func(s *Session) {
 		f := s.newFixture()
@@ -177,19 +177,33 @@ func TestF11OneStream(t *testing.T) {
 			{ManageStream: true}, {ReadStream: true}, {ManageTopics: true}, {ReadTopics: true}, {PollMessages: true}, {SendMessages: true},
 		} {
 			user := s.As(s.NewUser(onStream(f, r)))
-			user.may(s.newFixture(), "")
-			user.Refused(wire.ErrUnauthorized).GetStreams()
+			if !r.ManageStream && !r.ReadStream {
+				user.may(s.newFixture(), "")
+				continue
+			}
+			user.may(s.newFixture(), "streams")
+			listed := user.GetStreams()
+			s.Is("number of streams", len(listed), 1)
+			s.Is("stream", listed[0].ID, f.stream)
 		}
 	})
 }
 
-// Permissions on a topic apply only to that topic, and do not allow listing the stream's topics.
+// Permissions on a topic apply only to that topic, and the list of topics has no other.
 func TestF12OneTopic(t *testing.T) {
 	each(t, func(s *Session) {
 		f := s.newFixture()
 		other := fixture{f.stream, s.CreateTopic(f.stream, "other", 1, nil).ID}
 		for _, r := range []TopicRights{{ManageTopic: true}, {ReadTopic: true}, {PollMessages: true}, {SendMessages: true}} {
-			s.As(s.NewUser(onTopic(f, r))).may(other, "")
+			user := s.As(s.NewUser(onTopic(f, r)))
+			if !r.ManageTopic && !r.ReadTopic {
+				user.may(other, "")
+				continue
+			}
+			user.may(other, "topics")
+			listed := user.GetTopics(f.stream)
+			s.Is("number of topics", len(listed), 1)
+			s.Is("topic", listed[0].ID, f.topic)
 		}
 	})
 }
@@ -198,7 +212,7 @@ func TestF12OneTopic(t *testing.T) {
 func TestF13ReadStream(t *testing.T) {
 	each(t, func(s *Session) {
 		f := s.newFixture()
-		s.As(s.NewUser(onStream(f, StreamRights{ReadStream: true}))).may(f, "stream topics"+readsTopic)
+		s.As(s.NewUser(onStream(f, StreamRights{ReadStream: true}))).may(f, "streams stream topics"+readsTopic)
 	})
 }
 
@@ -207,7 +221,7 @@ func TestF14ManageStream(t *testing.T) {
 	each(t, func(s *Session) {
 		f := s.newFixture()
 		s.As(s.NewUser(onStream(f, StreamRights{ManageStream: true}))).may(f,
-			"stream topics update_stream purge_stream delete_stream create_topic send"+readsTopic+changesTopic)
+			"streams stream topics update_stream purge_stream delete_stream create_topic send"+readsTopic+changesTopic)
 	})
 }
 
@@ -215,7 +229,7 @@ func TestF14ManageStream(t *testing.T) {
 func TestF15ManageTopic(t *testing.T) {
 	each(t, func(s *Session) {
 		f := s.newFixture()
-		s.As(s.NewUser(onTopic(f, TopicRights{ManageTopic: true}))).may(f, "send"+readsTopic+changesTopic)
+		s.As(s.NewUser(onTopic(f, TopicRights{ManageTopic: true}))).may(f, "topics send"+readsTopic+changesTopic)
 	})
 }
 

@@ -45,6 +45,20 @@ func FuzzReads(f *testing.F) {
 	})
 }
 
+func FuzzPageBlock(f *testing.F) {
+	f.Add([]byte("\x00\x00\xe8\x03\x00\x00\x00\x00"))
+	f.Add([]byte("\x01\x01\x02\x00\x00\x00\x11\x02created.id......\x03abc"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		q, err := DecodePageRequest(wire.CodeGetStreams, body)
+		checkRefusal(t, err)
+		if err == nil && !bytes.Equal(AppendPageBlock(nil, q.Query), body) {
+			t.Fatalf("accepted %+v", q.Query)
+		}
+		_, err = DecodePageRequest(CodeGetPartitions, body)
+		checkRefusal(t, err)
+	})
+}
+
 func FuzzUpdateResource(f *testing.F) {
 	seed(f, "update/")
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -21,7 +21,7 @@ const (
 	RuleReadUsers
 	// RuleManageUsers: CreateUser, UpdateUser, DeleteUser, UpdatePermissions, ChangePassword of another user.
 	RuleManageUsers
-	// RuleReadStreams: GetStreams.
+	// RuleReadStreams: all streams. GetStreams needs it only if RuleReadStream shows none.
 	RuleReadStreams
 	// RuleReadStream: GetStream.
 	RuleReadStream
@@ -29,7 +29,7 @@ const (
 	RuleCreateStream
 	// RuleManageStream: UpdateStream, DeleteStream, PurgeStream.
 	RuleManageStream
-	// RuleReadTopics: GetTopics.
+	// RuleReadTopics: all topics of a stream. GetTopics needs it only if RuleReadTopic shows none.
 	RuleReadTopics
 	// RuleReadTopic: GetTopic and the consumer group commands 600 to 605.
 	RuleReadTopic

@@ -10,14 +10,15 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// LeasedSession is a client of protocol 0.12.2 that builds its frames by hand.
+// LeasedSession is a client of protocol 0.12 that builds its frames by hand.
 type LeasedSession struct {
-	Sdk     string
-	t       testing.TB
-	Client  wire.U128
-	Secret  [32]byte
-	Session uint64
-	request uint64
+	Sdk      string
+	Protocol wire.Version // 0.12.2, unless the test changes it
+	t        testing.TB
+	Client   wire.U128
+	Secret   [32]byte
+	Session  uint64
+	request  uint64
 }
 
 const (
@@ -25,12 +26,12 @@ const (
 )
 
 func NewLeasedSession(t testing.TB) *LeasedSession {
-	return &LeasedSession{t: t, Sdk: "rust-sdk", Client: wire.NewID(), Secret: [32]byte{1, 2, 3}}
+	return &LeasedSession{t: t, Sdk: "rust-sdk", Protocol: 12290, Client: wire.NewID(), Secret: [32]byte{1, 2, 3}}
 }
 
-// VersionBlock has the protocol version 12290, and the SDK's name and version.
+// VersionBlock has the protocol version, and the SDK's name and version.
 func (s *LeasedSession) VersionBlock() []byte {
-	return wire.ClientVersion{Protocol: 12290, SDKName: s.Sdk, SDKVersion: "1"}.Append(nil)
+	return wire.ClientVersion{Protocol: s.Protocol, SDKName: s.Sdk, SDKVersion: "1"}.Append(nil)
 }
 
 // Frame builds the next request.
@@ -125,7 +126,7 @@ func (s *LeasedSession) Bind(node *Node) *Raw {
 	link := Dial(s.t, node)
 	a := s.TryBind(link, s.Session, s.Session)
 	var reply wire.LoginReply
-	if a.Code() != 0 || reply.Decode(a.Body) != nil || reply.Session != s.Session {
+	if a.Code() != 0 || reply.Decode(a.Body) != nil || reply.Session != s.Session || reply.ProtocolVersion != s.Protocol {
 		s.t.Fatalf("bind of session %d: %v, %+v", s.Session, a.Code(), reply)
 	}
 	return link
