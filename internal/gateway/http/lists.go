@@ -18,8 +18,8 @@ type listPage struct {
 	Next  string `json:"next,omitempty"`
 }
 
-// readList is read for the lists of streams, topics, consumer groups and users. With `limit` or `cursor` it answers with a page, and otherwise
-// with an array of all matching entries.
+// readList is read for the lists of streams, topics, consumer groups and users. With `limit` or `cursor` it answers with a page, and
+// otherwise with an array of all matching entries.
 func readList[Q wire.Request, R wire.Reply, V any](decode func(*call) Q, view func(R) V) func(*call) error {
 	return func(c *call) error {
 		if !c.hasPageParameters() {

@@ -29,7 +29,7 @@ func TestIncompleteCommandCannotBeRegistered(t *testing.T) {
 	for want, cmd := range map[string]Command{
 		"no authorization rule": {Run: customHandler(nil)},
 		"no handler":            {Authorize: AnyUser},
-		"registered twice":      {Run: Handle(getUsers), Authorize: AnyUser},
+		"registered twice":      {Run: handleList(listUsers), Authorize: AnyUser},
 	} {
 		t.Run(want, func(t *testing.T) {
 			b := &Broker{commands: map[wire.Code]*Command{}}
