@@ -453,7 +453,7 @@ var notConfiguration = []string{
 
 // ofTools are the rests of names of variables that a server leaves to the command line and the tests.
 var ofTools = []string{
-	"HOME", "USERNAME", "PASSWORD", "PASSWORD_FILE", "CONNECT", "KEYRING", "BACKUP_KEY", "RUN_DIR", "FLAGS", "SLOW", "SEED",
+	"HOME", "USERNAME", "PASSWORD", "PASSWORD_FILE", "TOKEN", "CONNECT", "KEYRING", "BACKUP_KEY", "RUN_DIR", "FLAGS", "SLOW", "SEED",
 }
 
 var notConfigurationPrefixes = []string{"IGGY_TEST_", "IGGY_CONNECTORS_", "IGGY_MCP_"}

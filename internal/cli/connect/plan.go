@@ -94,6 +94,8 @@ func (in *Input) replaceCredentials(o *client.Options) (err error) {
 			}
 		}
 		o.Username, o.Password = user, password
+	case in.environmentToken() != "":
+		o.Token = in.environmentToken()
 	case in.Getenv("IGGY_USERNAME") != "" && in.Getenv("IGGY_PASSWORD") != "":
 		o.Username, o.Password = in.Getenv("IGGY_USERNAME"), in.Getenv("IGGY_PASSWORD")
 	case in.Getenv("IGGY_USERNAME") != "" && in.Getenv("IGGY_PASSWORD_FILE") != "":
@@ -104,6 +106,15 @@ func (in *Input) replaceCredentials(o *client.Options) (err error) {
 		o.Username, o.Password = in.Getenv("IGGY_USERNAME"), string(content)
 	}
 	return err
+}
+
+// environmentToken returns the access token of the environment, which takes precedence over its username. A user who is named for Whippet
+// is not replaced by a token that may be meant for an Iggy server.
+func (in *Input) environmentToken() string {
+	if in.Getenv("WHIPPET_USERNAME") != "" {
+		return in.Getenv("WHIPPET_TOKEN")
+	}
+	return in.Getenv("IGGY_TOKEN")
 }
 
 // OrLocalServer directs a command that names no server to the node of its container, or to that of "whippet up" if it names no user either.
@@ -141,7 +152,7 @@ func (in *Input) ChooseLocalServer() (string, error) {
 
 // HasOwnLogin reports whether a command without options logs in at the default address, or must behave as Iggy's CLI does.
 func (in *Input) HasOwnLogin() bool {
-	return in.AsIggy || in.Getenv("IGGY_USERNAME") != "" || in.Session(in.Flags["tcp-server-address"]) != ""
+	return in.AsIggy || in.Getenv("IGGY_USERNAME") != "" || in.environmentToken() != "" || in.Session(in.Flags["tcp-server-address"]) != ""
 }
 
 // expectedPort returns what the addresses probably serve.

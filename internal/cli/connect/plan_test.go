@@ -101,6 +101,7 @@ func TestWhichAddressGetsWhichCredentials(t *testing.T) {
 	var (
 		variable  = map[string]string{Variable: "whippet://v:pv@variable.test:1"}
 		envLogin  = map[string]string{"IGGY_USERNAME": "e", "IGGY_PASSWORD": "pe"}
+		envToken  = map[string]string{"IGGY_TOKEN": "te"}
 		saved     = contexts.Options{"username": "c", "password": "pc", "tcp_server_address": "context.test:1"}
 		container = Container{Address: ownNode, Username: "root", Password: "generated"}
 		withTLS   = Container{Address: ownNode, Username: "root", Password: "generated", TLS: true}
@@ -122,6 +123,20 @@ func TestWhichAddressGetsWhichCredentials(t *testing.T) {
 		"two kinds":    {situation{flags: "token=t username=u"}, "", failure, failure, failure, failure, false},
 		"stored token": {situation{flags: "token-name=n", savedFor: byDefault}, byDefault, "stored", failure, failure, failure, false},
 		"variables":    {situation{env: envLogin}, byDefault, "e:pe", "e:pe", "e:pe", "e:pe", false},
+
+		"token variable":          {situation{env: envToken}, byDefault, "te", "te", "te", "te", false},
+		"token variable, flag":    {situation{env: envToken, flags: "username=u"}, byDefault, "u:typed", "u:typed", "u:typed", "u:typed", false},
+		"token variable, session": {situation{env: envToken, session: true, savedFor: byDefault}, byDefault, "session", "te", "te", "te", false},
+		"token variable, context": {situation{env: envToken, context: saved}, "context.test:1", "c:pc", "te", "te", "te", false},
+		"token variable, up":      {situation{env: envToken, up: up}, byDefault, "te", "te", "te", "te", false},
+		"token variable, container": {
+			situation{env: envToken, container: container}, ownNode, "te", "te", "te", "te", true},
+		"token variable, username": {
+			situation{env: map[string]string{"IGGY_TOKEN": "te", "IGGY_USERNAME": "e", "IGGY_PASSWORD": "pe"}},
+			byDefault, "te", "te", "te", "te", false},
+		"Iggy's token, Whippet's username": {
+			situation{env: map[string]string{"IGGY_TOKEN": "te", "WHIPPET_USERNAME": "e", "IGGY_USERNAME": "e", "IGGY_PASSWORD": "pe"}},
+			byDefault, "e:pe", "e:pe", "e:pe", "e:pe", false},
 
 		"string":   {situation{flags: "connect=whippet://s:ps@s.test:1"}, "s.test:1", "s:ps", failure, failure, nobody, false},
 		"with TLS": {situation{flags: "connect=whippet://t@s.test:1?tls=true"}, "s.test:1", "t", failure, failure, nobody, true},

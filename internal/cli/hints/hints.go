@@ -42,7 +42,7 @@ func Advice(node *kong.Node, err error) string {
 	case errors.Is(err, connect.ErrMissingCredentials):
 		return "Start a local server with \"whippet up\", or name one with --brokers HOST:9092 or --command-config client.properties.\n" +
 			"The TCP listener needs a login: --connect whippet://user:password@host:port (or WHIPPET_CONNECT), --username and --password,\n" +
-			"--token, or WHIPPET_USERNAME and WHIPPET_PASSWORD. A login with --issuer works only with --brokers or over HTTP."
+			"--token, WHIPPET_TOKEN, or WHIPPET_USERNAME and WHIPPET_PASSWORD. A login with --issuer works only with --brokers or over HTTP."
 	case errors.As(err, &le) && le.Op == "dial" && connect.ClosedByPeer(err), errors.As(err, new(tls.RecordHeaderError)):
 		return "The server ended the handshake. Use TLS only if this listener has it, and the reverse: tcp.tls is separate from kafka.tls."
 	case errors.Is(err, wire.ErrTimestampOutOfRange) && node != nil && node.Name == "produce":
