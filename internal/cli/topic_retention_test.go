@@ -15,6 +15,10 @@ func TestRetentionFlag(t *testing.T) {
 	mustRun(t, connect, "stream create s")
 	for _, step := range [][2]string{
 		{"topic create s t 1 gzip --retention 1h", `"message_expiry":3600000000,"compression_algorithm":"gzip"`},
+		{"topic update 0 0 --message-expiry 1day 1hour 1min 1sec", `"name":"t","size":0,"message_expiry":90061000000,`},
+		{"topic update s t -e 1h 1s --quiet", `"name":"t","size":0,"message_expiry":3601000000,`},
+		{"topic update s t --retention 1h 2s", `"name":"t","size":0,"message_expiry":3602000000,`},
+		{"topic update -e 3h s t", `"name":"t","size":0,"message_expiry":10800000000,`},
 		{"topic update s 0 --retention 2h", `"name":"t","size":0,"message_expiry":7200000000,"compression_algorithm":"gzip"`},
 		{"topic update s t --max-topic-size 2GiB", `"message_expiry":7200000000,"compression_algorithm":"gzip","max_topic_size":2147483648`},
 		{"topic update s t --retention unlimited", `"message_expiry":"never","compression_algorithm":"gzip","max_topic_size":2147483648`},
@@ -28,6 +32,8 @@ func TestRetentionFlag(t *testing.T) {
 		"topic create s u 1 --retention soon":                       "--retention: ",
 		"topic create s u 1 --retention=":                           "--retention: ",
 		"topic create s u 1 --retention 1ns":                        "shorter than the minimum",
+		"topic update s t --message-expiry=1day 1hour":              `--message-expiry "1day 1hour"`,
+		"topic update s t -e 1day 1huor":                            `--message-expiry "1day 1hour"`,
 		"topic update s t --retention 0":                            "shorter than the minimum",
 		"topic update s t --retention server_default":               "--reset message_expiry",
 		"topic create s u 1 --retention 1d --set message_expiry=2d": "mutually exclusive",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/core"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -18,7 +19,7 @@ func Expand(app *kong.Application, p core.Process) (args []string, byKafkaName b
 	if args = p.Args; p.Name != core.IggyName {
 		args = expandGroupAlias(app, args)
 	}
-	args = ExpandShorts(app, expandPartitionsShort(app, args))
+	args = joinExpiry(app, ExpandShorts(app, expandPartitionsShort(app, args)))
 	if err = waiveArguments(app, args); err == nil && p.Name != core.IggyName {
 		args, byKafkaName = withKafkaName(app, args)
 	}
@@ -198,6 +199,29 @@ func expandPartitionsShort(app *kong.Application, args []string) []string {
 		prefix := ExpandShorts(app, args[:i+1])
 		if before := Scan(app, prefix); before.Node == line.Node && slices.Contains(before.flags, len(prefix)-1) {
 			args[i] = long
+		}
+	}
+	return args
+}
+
+// joinExpiry makes one value of the words in "topic update STREAM TOPIC --message-expiry 1day 1hour", as Iggy's CLI does. Before the topic,
+// such a word could be a name.
+func joinExpiry(app *kong.Application, args []string) []string {
+	line := Scan(app, args)
+	if core.PathOf(line.Node) != "whippet topic update" || len(line.words) < 3 {
+		return args
+	}
+	for _, flag := range line.flags {
+		if flag < line.words[1] || !slices.Contains([]string{"--message-expiry", "-e", "--retention"}, args[flag]) {
+			continue
+		}
+		end := min(flag+2, len(args))
+		for slices.Contains(line.words, end) {
+			end++
+		}
+		value := strings.Join(args[flag+1:end], " ")
+		if _, err := units.ParseDuration(value); err == nil {
+			return slices.Replace(slices.Clone(args), flag+1, end, value)
 		}
 	}
 	return args

@@ -335,8 +335,8 @@ func (c *topicUpdateCmd) checkExpiryFlags() error {
 	if c.MessageExpiry != nil && c.Retention != nil {
 		return core.BadUsage("--message-expiry and --retention are mutually exclusive")
 	}
-	if c.MessageExpiry != nil && c.Name != "" { // Iggy's CLI takes further words as part of the duration
-		return core.BadUsage("unexpected argument %q: quote a duration of several words, and rename with --name", c.Name)
+	if c.MessageExpiry != nil && c.Name != "" { // it may be meant as a part of the duration
+		return core.BadUsage(`unexpected argument %q: write a duration as --message-expiry "1day 1hour", and rename with --name`, c.Name)
 	}
 	return nil
 }
