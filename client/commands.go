@@ -515,7 +515,7 @@ func (c *Client) progress(ctx context.Context, consumer wire.Consumer, stream, t
 		key.stream, key.topic, key.created = info.stream, info.topic, info.created
 	}
 	_, _, err := c.writeAs(ctx, key, stream, topic, req)
-	if errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned) && c.catchUp(ctx, stream, topic, partition) {
+	if isNotOwner(err) && c.catchUp(ctx, stream, topic, partition) {
 		_, _, err = c.writeAs(ctx, key, stream, topic, req)
 	}
 	if errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned) {

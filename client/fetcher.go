@@ -359,7 +359,7 @@ func (f *fetcher) strategy(ctx context.Context, c *cursor) (wire.PollingStrategy
 func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 	k := f.k
 	strategy, err := f.strategy(ctx, c)
-	if k.group != nil && errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned) {
+	if k.group != nil && isNotOwner(err) {
 		return f.notOwned(c)
 	} else if err != nil {
 		return f.failed(c, err)

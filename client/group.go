@@ -410,6 +410,12 @@ func (m *membership) join(ctx context.Context) error {
 	return nil
 }
 
+// isNotOwner reports whether an offset write was refused because the partition is another member's, or the group does not exist. A member
+// recovers from both by asking for its assignment.
+func isNotOwner(err error) bool {
+	return errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned) || isMissingGroup(err)
+}
+
 func isMissingGroup(err error) bool {
 	return errors.Is(err, wire.ErrConsumerGroupIdNotFound) || errors.Is(err, wire.ErrConsumerGroupNameNotFound)
 }

@@ -319,6 +319,33 @@ func TestGroupTopicDeleted(t *testing.T) {
 	wg.Wait()
 }
 
+// A member recreates its deleted group, so a commit that meets the deletion is no error. Any other client is told what is missing.
+func TestCommitToDeletedGroup(t *testing.T) {
+	t.Parallel()
+	c := connect(t, whippettest.Start(t).Addr(), 1)
+	ctx := timeout(t, 20*time.Second)
+	if _, err := c.Send(ctx, streamName, topicName, wire.PartitionID(0), client.Message{Payload: []byte("a")}); err != nil {
+		t.Fatal(err)
+	}
+	member := c.Consumer(streamName, topicName, "g", client.InGroup(), client.CommitManually())
+	for m, err := range member.Messages(ctx) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.DeleteConsumerGroup(ctx, streamName, topicName, "g"); err != nil {
+			t.Fatal(err)
+		}
+		if err := member.Commit(ctx, m); err != nil {
+			t.Errorf("the member's commit: %v", err)
+		}
+		break
+	}
+	err := c.StoreConsumerOffset(ctx, wire.GroupConsumer(wire.Name("typo")), streamName, topicName, 0, 0)
+	if !errors.Is(err, wire.ErrConsumerGroupNameNotFound) || !errors.Is(err, client.ErrNotFound) {
+		t.Errorf("a commit for a misspelt group: %v", err)
+	}
+}
+
 // TestGroupPartitionsAdded: the members share what is added.
 func TestGroupPartitionsAdded(t *testing.T) {
 	t.Parallel()

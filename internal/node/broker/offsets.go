@@ -156,7 +156,7 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 	switch err {
 	case nil:
 		part := c.b.cfg.Router.Partition(consumer.Key)
-		err = cmp.Or(c.Routes.admit(w.expected, part, member), w.expected.checkConsumer(&consumer))
+		err = cmp.Or(c.Routes.admit(w.expected, part, member), consumer.CheckOwner(), w.expected.checkConsumer(&consumer))
 	case errNoStream, errNoTopic, errNoPartition:
 		if !w.expected.given { // such a client drops its route only for the precise codes
 			err = wire.ErrResourceNotFound

@@ -61,11 +61,11 @@ func routePoll(_ context.Context, a *Access, q *wire.GetPollRouting) (wire.Reply
 // routeOffset answers 123: the node that stores a consumer's offset.
 func routeOffset(_ context.Context, a *Access, q *wire.GetConsumerOffsetRouting) (wire.Reply, error) {
 	t, err := a.caller().resolveConsumer(a.bound.client, metadata.ActionPoll, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
-	switch {
-	case err != nil:
+	if err == nil {
+		err = t.CheckOwner()
+	}
+	if err != nil {
 		return nil, err
-	case t.Kind == wire.ConsumerGroup && !t.Owns:
-		return nil, wire.ErrConsumerGroupPartitionNotOwned
 	}
 	return a.c.awaitRoute(a.bound, a.c.b.cfg.Router.Partition(t.Key))
 }

@@ -25,6 +25,7 @@ type Consumer struct {
 	name       string // of a named single consumer or external group; points into the request
 	client     wire.U128
 	membership *metadata.Member // nil = the client is not a member
+	missing    wire.ErrorCode   // set if the consumer group does not exist
 }
 
 // Consumer resolves a consumer in t, the partition's topic. client is the one whose group membership applies. The partition need not run.
@@ -41,8 +42,46 @@ func NewConsumer(k Key, local *Partition, t *metadata.Topic, who wire.Consumer, 
 	} else if g := t.Group(who.ID); g != nil {
 		c.key, c.membership = g.ID, g.Member(client)
 		c.Owns, c.Polls = c.membership.Owns(k.ID)
+	} else if _, named := who.ID.Text(); named {
+		c.missing = wire.ErrConsumerGroupNameNotFound
+	} else {
+		c.missing = wire.ErrConsumerGroupIdNotFound
 	}
 	return c
+}
+
+// CheckOwner refuses a change of a group's offset unless the group exists, and the client is the member that owns the partition.
+func (c *Consumer) CheckOwner() error {
+	switch {
+	case c.missing != 0:
+		return c.missing
+	case c.Kind == wire.ConsumerGroup && !c.Owns:
+		return wire.ErrConsumerGroupPartitionNotOwned
+	}
+	return nil
+}
+
+// externalKey returns the key and the name under which the offset of an external group is stored. It requires a replica that has started.
+//
+// In Iggy an external group is also a consumer group of the topic, whose name and id denote one offset. That offset is stored under the
+// name, which is the same in every cluster. But an external group needs no consumer group here, so the id may have had an offset before the
+// consumer group was created. That one stays in place.
+func (p *Partition) externalKey(t *metadata.Topic, key uint32, name string) (uint32, string) {
+	asked := wire.ID(key)
+	if name != "" {
+		asked = wire.Name(name)
+	}
+	g := t.Group(asked)
+	if g == nil {
+		return key, name
+	}
+	hash, _ := wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.Name(g.Name)}.OffsetKey()
+	_, underName := p.machine.StoredOffset(wire.ConsumerExternalGroup, hash)
+	_, underID := p.machine.StoredOffset(wire.ConsumerExternalGroup, g.ID)
+	if underID && (name == "" || !underName) {
+		return g.ID, ""
+	}
+	return hash, g.Name
 }
 
 // collides reports whether the consumer's offset belongs to one with another name. It requires a replica that has started.

@@ -17,11 +17,10 @@ type OffsetRequest interface {
 
 // PrepareWrite checks that the consumer may write its offset, and waits for the local replica, if any, to start.
 func (c *Consumer) PrepareWrite(ctx context.Context) error {
-	switch {
-	case c.Kind == wire.ConsumerGroup && !c.Owns:
-		return wire.ErrConsumerGroupPartitionNotOwned
-	case c.Part == nil: // the primary checks the rest
-	case !c.Part.AwaitStart(ctx, StartWait):
+	if err := c.CheckOwner(); err != nil {
+		return err
+	}
+	if c.Part != nil && !c.Part.AwaitStart(ctx, StartWait) { // without a replica, the primary checks the rest
 		return wire.ErrTransientNotAccepted
 	}
 	return nil
@@ -68,6 +67,12 @@ type offsetOp struct {
 var offsetOps sync.Pool
 
 func (c *Consumer) submitOffset(ctx context.Context, from Origin, u offsetUpdate, how Submit, to Answer) error {
+	if c.Kind == wire.ConsumerExternalGroup {
+		if !c.Part.awaitOwners(ctx) { // a new primary must have applied the offsets that decide the key
+			return wire.ErrTransientNotAccepted
+		}
+		c.key, c.name = c.Part.externalKey(c.topic, c.key, c.name)
+	}
 	if c.collides() {
 		return wire.ErrConsumerNameCollision
 	}
@@ -136,6 +141,9 @@ func (c *Consumer) ReadOffset(ctx context.Context) (wire.Reply, error) {
 	}
 	if !p.AwaitPurge(ctx, c.topic) {
 		return nil, nil // the purge deletes all offsets
+	}
+	if c.Kind == wire.ConsumerExternalGroup {
+		c.key, c.name = p.externalKey(c.topic, c.key, c.name)
 	}
 	if c.collides() {
 		return nil, wire.ErrConsumerNameCollision

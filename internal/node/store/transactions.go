@@ -52,8 +52,15 @@ func (p *Partition) EndTransaction(ctx context.Context, m txn.Marker, done func(
 
 // PrepareOffset adds a consumer's offset to a transaction on the primary: see [partition.Prepare]. An error is a [wire.ErrorCode].
 func (p *Partition) PrepareOffset(ctx context.Context, grant txn.Grant, o partition.PreparedOffset) error {
-	if t, _, exists := p.find(p.store.Catalog()); exists && o.Kind == wire.ConsumerGroup && t.Group(wire.ID(o.Key)) == nil {
+	switch t, _, exists := p.find(p.store.Catalog()); {
+	case !exists:
+	case o.Kind == wire.ConsumerGroup && t.Group(wire.ID(o.Key)) == nil:
 		return wire.ErrConsumerGroupIdNotFound // DeleteOrphanedOffsets may already have passed
+	case o.Kind == wire.ConsumerExternalGroup:
+		if !p.AwaitStart(ctx, StartWait) || !p.awaitOwners(ctx) {
+			return wire.ErrTransientNotAccepted
+		}
+		o.Key, o.Name = p.externalKey(t, o.Key, o.Name)
 	}
 	result := make(chan error, 1)
 	req := &partition.Prepare{Grant: grant, Offset: o, Done: func(q *partition.Prepare) { result <- q.Err }}

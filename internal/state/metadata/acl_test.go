@@ -70,6 +70,17 @@ func newACLRig(t testing.TB) (*rig, *client) {
 	return r, root
 }
 
+func TestGroupIDHasTheACLsOfItsName(t *testing.T) {
+	topic := new(Topic).WithGroups([]wire.Group{{ID: 0, Name: "billing"}})
+	for kind, want := range map[wire.ConsumerKind]string{
+		wire.ConsumerSingle: "", wire.ConsumerGroup: "billing", wire.ConsumerExternalGroup: "billing",
+	} {
+		if got := ConsumerResource(topic, wire.Consumer{Kind: kind, ID: wire.ID(0)}); got.Name != want || got.Unnamed != (want == "") {
+			t.Errorf("kind %d: got %+v, want the name %q", kind, got, want)
+		}
+	}
+}
+
 func TestAuthorize(t *testing.T) {
 	topic := Resource{acl.Resource{Type: acl.Topic, Name: "shop.orders"}, 0, 0}
 	numbered := Resource{acl.Resource{Type: acl.Group, Unnamed: true}, 0, 0}

@@ -110,7 +110,7 @@ func (c *change) mayEmptyStream(s *Stream) bool {
 // equal the hash of any name, so it is unnamed.
 func ConsumerResource(t *Topic, who wire.Consumer) Resource {
 	name, named := who.ID.Text()
-	if !named && who.Kind == wire.ConsumerGroup {
+	if !named && (who.Kind == wire.ConsumerGroup || who.Kind == wire.ConsumerExternalGroup) {
 		if g := t.Group(who.ID); g != nil {
 			name, named = g.Name, true
 		}

@@ -482,7 +482,7 @@ func TestOffsets(t *testing.T) {
 		{&wire.GetConsumerOffset{Consumer: cons, Stream: stream, Topic: topic, Partition: wire.SomePartition(9)}, wire.ErrPartitionNotFound},
 		{&wire.GetConsumerOffset{Consumer: wire.GroupConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0)}, 0},
 		{&wire.StoreConsumerOffset{Consumer: wire.GroupConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0),
-			Ack: 1}, wire.ErrConsumerGroupPartitionNotOwned},
+			Ack: 1}, wire.ErrConsumerGroupIdNotFound},
 		{&wire.DeleteConsumerOffset{Consumer: cons, Stream: wire.ID(9), Topic: topic, Partition: wire.SomePartition(0), Ack: 1},
 			wire.ErrResourceNotFound},
 	} {
