@@ -61,6 +61,20 @@ func Readers(ctx context.Context, conn *client.Client, t TopicArgs) ([]Reader, e
 	return append(all, single...), nil
 }
 
+// ExternalReaders returns the external groups that have an offset in a topic.
+func ExternalReaders(ctx context.Context, conn *client.Client, t TopicArgs) (all []Reader, _ error) {
+	list, err := conn.ExternalGroupLags(ctx, t.Stream.Name(), t.Topic.Name())
+	lags := map[uint32][]wire.Lag{}
+	for _, l := range list {
+		lags[l.ID] = append(lags[l.ID], l)
+	}
+	for _, id := range slices.Sorted(maps.Keys(lags)) {
+		who := wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.ID(id)}
+		all = append(all, Reader{Consumer: who, NumericID: id, Name: lags[id][0].Name, Lags: lags[id]})
+	}
+	return all, err
+}
+
 // KafkaReaders returns the Kafka groups that have a committed offset or an assignment in a topic.
 func KafkaReaders(ctx context.Context, conn *client.Client, t TopicArgs) (all []Reader, _ error) {
 	list, err := conn.KafkaGroupLags(ctx, t.Stream.Name(), t.Topic.Name())

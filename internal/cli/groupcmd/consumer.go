@@ -3,8 +3,6 @@ package groupcmd
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -32,19 +30,8 @@ func allReaders(ctx context.Context, conn *client.Client, t core.TopicArgs) ([]c
 	if err != nil {
 		return nil, err
 	}
-	list, err := conn.ExternalGroupLags(ctx, t.Stream.Name(), t.Topic.Name())
-	if err != nil {
-		return nil, err
-	}
-	lags := map[uint32][]wire.Lag{}
-	for _, l := range list {
-		lags[l.ID] = append(lags[l.ID], l)
-	}
-	for _, id := range slices.Sorted(maps.Keys(lags)) {
-		who := wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.ID(id)}
-		all = append(all, core.Reader{Consumer: who, NumericID: id, Name: lags[id][0].Name, Lags: lags[id]})
-	}
-	return all, nil
+	external, err := core.ExternalReaders(ctx, conn, t)
+	return append(all, external...), err
 }
 
 // listedReaders is allReaders followed by the topic's Kafka groups.

@@ -25,7 +25,7 @@ type importIggyCmd struct {
 	Source           string   `arg:"" name:"source" help:"Iggy's connection string, iggy://USER:PASSWORD@HOST:PORT, or - to read it from standard input. The connection flags apply only to the target."`
 	Final            bool     `name:"final" help:"Also copy committed offsets and users, and enable retention. Fails if the source still changes, or its groups have members."`
 	DryRun           bool     `name:"dry-run" help:"Check both sides and show the inventory, without changing anything."`
-	Supplement       string   `name:"supplement" placeholder:"FILE" help:"TOML file with what Iggy does not export: the lists consumers and external_groups, and tables [users.NAME] with password and tokens.NAME."`
+	Supplement       string   `name:"supplement" placeholder:"FILE" help:"TOML file with what Iggy does not export: the list consumers, and tables [users.NAME] with password and tokens.NAME."`
 	ExcludeStreams   []string `name:"exclude-stream" sep:"none" placeholder:"NAME" help:"Leave out a stream. Repeatable."`
 	ExcludeTopics    []string `name:"exclude-topic" sep:"none" placeholder:"STREAM/TOPIC" help:"Leave out a topic. Repeatable."`
 	ExcludeUsers     []string `name:"exclude-user" sep:"none" placeholder:"NAME" help:"Leave out a user. Repeatable."`

@@ -19,7 +19,11 @@ type ReaderArgs struct {
 
 // Find gives nil when there is none. Without a kind, it finds a Kafka group only if nothing else has the name.
 func (a *ReaderArgs) Find(ctx context.Context, conn *client.Client) (*core.Reader, error) {
-	all, err := core.Readers(ctx, conn, a.TopicArgs)
+	list := core.Readers
+	if core.ConsumerKinds[a.Kind] == wire.ConsumerExternalGroup {
+		list = core.ExternalReaders
+	}
+	all, err := list(ctx, conn, a.TopicArgs)
 	if err != nil {
 		return nil, core.Failed(err, "look up consumer %s of %s", a.Consumer, a.TopicArgs)
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 func inEachProtocol(t *testing.T, f func(*testing.T, wire.Version)) {
-	for _, v := range []wire.Version{wire.CurrentVersion, v012.Version0, v012.Version2} {
+	for _, v := range []wire.Version{wire.CurrentVersion, v012.Version0, v012.Version2, v012.Version3} {
 		virtualtime.Run(t, v.String(), func(t *testing.T) { f(t, v) })
 	}
 }
@@ -87,13 +87,58 @@ func TestInterruptedImportResumes(t *testing.T) {
 			check(m.from.DeleteConsumerGroup(ctx, "shop", "orders", "old"))
 			must(m.from.CreateConsumerGroup(ctx, "shop", "orders", "old"))
 		}
-		if v >= v012.Version0 {
-			external := wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.ID(7)}
-			check(m.from.StoreConsumerOffset(ctx, external, "shop", "orders", 1, 4711))
-			m.Supplement.Consumers = append(m.Supplement.Consumers, external)
-		}
 		m.final()
 		m.to.expectContent(m.from.content())
+	})
+}
+
+func TestExternalGroupsNeedNoSupplement(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		m, ctx := newMove(t), t.Context()
+		m.protocol = v012.Version2
+		g := must(m.from.CreateConsumerGroup(ctx, "shop", "orders", "kafka.cg.reports"))
+		byName := wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.Name(g.Name)}
+		byID := wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.ID(g.ID)}
+		want := []uint64{0, 4711, 0} // the second is beyond the end, and the third in an empty partition
+		for partition, offset := range want {
+			check(m.from.StoreConsumerOffset(ctx, byName, "shop", "orders", uint32(partition), offset))
+		}
+		m.final(`to the Kafka group "reports"`)
+		m.to.expectContent(m.from.content())
+		for partition, offset := range want {
+			for _, who := range []wire.Consumer{byName, byID} {
+				if got := must(m.to.ConsumerOffset(ctx, who, "shop", "orders", uint32(partition))).StoredOffset; got != offset {
+					t.Errorf("%s has the offset %d in partition %d, want %d", consumerItem(who), got, partition, offset)
+				}
+			}
+		}
+	})
+}
+
+func TestListsOfSeveralPages(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		m := newMove(t)
+		m.protocol, m.DryRun = v012.Version3, true
+		for i := range 1000 {
+			must(m.from.CreateStream(t.Context(), fmt.Sprint("stream-", i)))
+		}
+		if r := m.final(); r.Streams != 1002 || r.Topics != 2 || r.Groups != 2 || r.Users != 3 {
+			t.Errorf("got %+v", r)
+		}
+		for page, want := range map[string]string{
+			"\x09\x01\x07\x00\x00\x00\x00\x00\x00\x00" + "\x00\x00\x00\x00": "repeats a page", // the cursor after id 7, and no entries
+			"\x00" + "\x01\x00\x00\x00":                                     "number of entries",
+		} {
+			m.intercept = func(h wire.RequestHeader, _ []byte) []byte {
+				if h.Code != wire.CodeGetStreams {
+					return nil
+				}
+				return wire.AppendReply(nil, h.Reply(), []byte(page))
+			}
+			m.fails(want)
+		}
 	})
 }
 
@@ -216,12 +261,11 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		{"weak login", "needs the global permissions", func(m *move) {
 			m.Source.Login = client.Credentials{Username: "alice", Password: alicePassword}
 		}},
-		{"later protocol", "speaks 0.12.3", func(m *move) { m.protocol = v012.Version2 + 1 }},
+		{"later protocol", "speaks 0.12.4", func(m *move) { m.protocol = v012.Version3 + 1 }},
 		{"wrong password", `"bob" of the supplement: password`, func(m *move) { m.Supplement.Users["bob"] = Secrets{Password: "typo"} }},
 		{"unknown user", "no such user", func(m *move) { m.Supplement.Users["eve"] = Secrets{Password: "secret"} }},
 		{"revoked token", `token "ci"`, func(m *move) { check(m.from.DeleteToken(ctx, "ci")) }},
 		{"another's token", "another user", func(m *move) { m.Supplement.Users["bob"] = Secrets{Tokens: map[string]string{"ci": m.token}} }},
-		{"external group", "has no external groups", func(m *move) { m.Supplement.Consumers[0].Kind = wire.ConsumerExternalGroup }},
 		{"unknown exclusion", "not among", func(m *move) { m.Exclude.Topics = []string{"orders"} }},
 		{"late exclusion", "has the excluded", func(m *move) { m.Exclude.Topics = []string{"shop/orders"} }},
 		{"another source", "is not from this source", func(m *move) {

@@ -28,6 +28,8 @@ type topic struct {
 	stream     source.Stream
 	groups     []wire.Group
 	partitions []*partition
+	// groupConsumers can have offsets: each group, and since protocol 0.12 the external group of its name.
+	groupConsumers []wire.Consumer
 	// ignoresLimits is set if a Whippet source does not enforce the topic's limits, for a reason that the import does not copy.
 	ignoresLimits bool
 }
@@ -158,16 +160,18 @@ func (t *topic) read(ctx context.Context, from *source.Reader) error {
 	}
 	t.groups, err = from.Groups(ctx, t.stream.ID, t.ID)
 	slices.SortFunc(t.groups, func(a, b wire.Group) int { return cmp.Compare(a.ID, b.ID) })
+	for _, g := range t.groups {
+		t.groupConsumers = append(t.groupConsumers, wire.GroupConsumer(wire.Name(g.Name)))
+		if from.Protocol012() {
+			t.groupConsumers = append(t.groupConsumers, wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.Name(g.Name)})
+		}
+	}
 	return err
 }
 
 // read reads the offsets before the bounds, so that a running consumer does not appear to be beyond the end.
-func (p *partition) read(ctx context.Context, from *source.Reader, consumers []wire.Consumer) error {
-	consumers = slices.Clone(consumers)
-	for _, g := range p.topic.groups {
-		consumers = append(consumers, wire.GroupConsumer(wire.Name(g.Name)))
-	}
-	for _, c := range consumers {
+func (p *partition) read(ctx context.Context, from *source.Reader, standalone []wire.Consumer) error {
+	for _, c := range slices.Concat(standalone, p.topic.groupConsumers) {
 		value, stored, err := from.Offset(ctx, p.Partition, c)
 		if err != nil {
 			return fmt.Errorf("offset of %s: %w", consumerItem(c), err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/ops/iggyimport/source"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -50,6 +51,7 @@ func newPlan(inv *inventory, target *metadata.Catalog, logins map[string]login, 
 		return nil, err
 	}
 	p.noteConsumers(consumers)
+	p.noteGatewayGroups()
 	return p, p.planUsers(logins)
 }
 
@@ -197,5 +199,20 @@ func (p *plan) noteConsumers(listed []wire.Consumer) {
 			p.notes.add(NotExportable, consumerItem(c), "it has no offset on the source: check its name, and write an ID without quotes")
 		}
 	}
-	p.notes.add(NotExportable, "standalone consumers and external groups", "only those in --supplement keep their offsets")
+	p.notes.add(NotExportable, "standalone consumers", "only those in --supplement keep their offsets")
+}
+
+// gatewayPrefix begins the name of the external group in which Iggy's Kafka gateway stores the offsets of a Kafka group.
+const gatewayPrefix = "kafka.cg."
+
+// noteGatewayGroups names the offsets that Kafka clients do not find on the target without a further step.
+func (p *plan) noteGatewayGroups() {
+	for _, t := range p.inventory.topics {
+		for _, g := range t.groups {
+			if name, found := strings.CutPrefix(g.Name, gatewayPrefix); found {
+				p.notes.add(Adjusted, t.groupItem(g.Name), "after the final pass, and before its consumers start, copy its offsets to the Kafka "+
+					"group %q with `whippet consumer copy --kind external-group --to-kind kafka-group`", name)
+			}
+		}
+	}
 }

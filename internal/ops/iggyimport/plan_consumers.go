@@ -68,7 +68,7 @@ func (s consumerState) unstarted(p *partition) (offsets []offset) {
 		consumers = append(consumers, wire.GroupConsumer(wire.Name(g.Name)))
 	}
 	for _, c := range consumers {
-		if !started[c] && c.Kind != wire.ConsumerExternalGroup {
+		if !started[c] {
 			offsets = append(offsets, offset{c, wire.OffsetBeforeFirst})
 		}
 	}

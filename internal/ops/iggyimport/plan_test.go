@@ -83,10 +83,8 @@ func TestCutBatchKeepsOpaqueMessages(t *testing.T) {
 func TestParseSupplement(t *testing.T) {
 	got := must(ParseSupplement([]byte("consumers = ['7', 7, 7]\r\nexternal_groups = ['x']\n[users.'a.b']\npassword = ' p'\ntokens.ci = 't'")))
 	want := Supplement{
-		Consumers: []wire.Consumer{
-			wire.SingleConsumer(wire.Name("7")), wire.SingleConsumer(wire.ID(7)), {Kind: wire.ConsumerExternalGroup, ID: wire.Name("x")},
-		},
-		Users: map[string]Secrets{"a.b": {Password: " p", Tokens: map[string]string{"ci": "t"}}},
+		Consumers: []wire.Consumer{wire.SingleConsumer(wire.Name("7")), wire.SingleConsumer(wire.ID(7))},
+		Users:     map[string]Secrets{"a.b": {Password: " p", Tokens: map[string]string{"ci": "t"}}},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)

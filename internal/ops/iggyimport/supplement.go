@@ -15,7 +15,7 @@ import (
 
 // Supplement is what Iggy does not export, as supplied by the operator.
 type Supplement struct {
-	Consumers []wire.Consumer    // standalone consumers and external groups
+	Consumers []wire.Consumer    // standalone consumers
 	Users     map[string]Secrets // by name
 }
 
@@ -25,24 +25,20 @@ type Secrets struct {
 	Tokens   map[string]string `toml:"tokens"` // by name
 }
 
-const supplementForm = `expected consumers = ["NAME", ID] and external_groups = [...], ` +
-	`then tables [users.NAME] with password = "..." and tokens.NAME = "..."`
+const supplementForm = `expected consumers = ["NAME", ID], then tables [users.NAME] with password = "..." and tokens.NAME = "..."`
 
 // ParseSupplement reads a TOML document. Its errors never quote a secret.
 func ParseSupplement(document []byte) (s Supplement, err error) {
 	var file struct {
 		Consumers []any              `toml:"consumers"`
-		External  []any              `toml:"external_groups"`
+		External  []any              `toml:"external_groups"` // has no effect: the import finds them all
 		Users     map[string]Secrets `toml:"users"`
 	}
 	if err := toml.NewDecoder(bytes.NewReader(document)).DisallowUnknownFields().Decode(&file); err != nil {
 		return s, explainTOML(err)
 	}
-	for i, id := range slices.Concat(file.Consumers, file.External) {
+	for _, id := range file.Consumers {
 		c := wire.Consumer{Kind: wire.ConsumerSingle}
-		if i >= len(file.Consumers) {
-			c.Kind = wire.ConsumerExternalGroup
-		}
 		if name, _ := id.(string); name != "" && len(name) <= math.MaxUint8 {
 			c.ID = wire.Name(name)
 		} else if number, ok := id.(int64); ok && number >= 0 && number <= math.MaxUint32 {
@@ -63,7 +59,7 @@ func ParseSupplement(document []byte) (s Supplement, err error) {
 			return s, fmt.Errorf("user %q needs a password or tokens, each of 1 to 255 bytes", name)
 		}
 	}
-	if s.Users = file.Users; len(s.Users)+len(s.Consumers) == 0 {
+	if s.Users = file.Users; len(s.Users)+len(s.Consumers)+len(file.External) == 0 {
 		return s, errors.New("the file lists nothing; " + supplementForm)
 	}
 	return s, nil

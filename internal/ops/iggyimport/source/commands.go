@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/protocol/paging"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -50,14 +51,32 @@ func get[T any](ctx context.Context, r *Reader, p *Partition, q request, decode 
 	return result, d.Err()
 }
 
+// getAll returns all entries of a list, which since protocol 0.12.3 arrives in pages.
+func getAll[T any](ctx context.Context, r *Reader, command wire.Request, entries func(*decoder) []T) (all []T, _ error) {
+	q := requestOf(command)
+	for asked := map[paging.Cursor]bool{}; !asked[q.after]; {
+		asked[q.after] = true
+		page, err := get(ctx, r, nil, q, func(d *decoder) page[T] { return readPage(d, entries) })
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page.entries...)
+		if page.next.IsZero() {
+			return all, nil
+		}
+		q.after = page.next
+	}
+	return nil, errors.New("the server repeats a page of the list")
+}
+
 // Streams lists the streams.
 func (r *Reader) Streams(ctx context.Context) ([]Stream, error) {
-	return get(ctx, r, nil, requestOf(&wire.GetStreams{}), (*decoder).streams)
+	return getAll(ctx, r, &wire.GetStreams{}, (*decoder).streams)
 }
 
 // Topics lists the topics of a stream.
 func (r *Reader) Topics(ctx context.Context, stream uint32) ([]wire.Topic, error) {
-	return get(ctx, r, nil, requestOf(&wire.GetTopics{Stream: wire.ID(stream)}), (*decoder).topics)
+	return getAll(ctx, r, &wire.GetTopics{Stream: wire.ID(stream)}, (*decoder).topics)
 }
 
 // Topic returns a topic with its partitions. In protocol 0.12, its limits are only in its options.
@@ -67,16 +86,12 @@ func (r *Reader) Topic(ctx context.Context, stream, topic uint32) (wire.TopicDet
 
 // Groups lists the consumer groups of a topic.
 func (r *Reader) Groups(ctx context.Context, stream, topic uint32) ([]wire.Group, error) {
-	return get(ctx, r, nil, requestOf(&wire.GetConsumerGroups{Stream: wire.ID(stream), Topic: wire.ID(topic)}), func(d *decoder) []wire.Group {
-		var list wire.Groups
-		d.rest(&list)
-		return list.Groups
-	})
+	return getAll(ctx, r, &wire.GetConsumerGroups{Stream: wire.ID(stream), Topic: wire.ID(topic)}, (*decoder).groups)
 }
 
 // Users lists the users.
 func (r *Reader) Users(ctx context.Context) ([]wire.User, error) {
-	return get(ctx, r, nil, requestOf(&wire.GetUsers{}), (*decoder).users)
+	return getAll(ctx, r, &wire.GetUsers{}, (*decoder).users)
 }
 
 // User returns a user with its permissions.
@@ -122,9 +137,6 @@ func offsetRequest(p Partition, c wire.Consumer) wire.GetConsumerOffset {
 // Offset returns a consumer's committed offset.
 func (r *Reader) Offset(ctx context.Context, p Partition, c wire.Consumer) (offset uint64, stored bool, err error) {
 	reply, err := r.read(ctx, &p, requestOf(new(offsetRequest(p, c))))
-	if c.Kind == wire.ConsumerExternalGroup && !r.Protocol012() && errors.Is(err, wire.ErrInvalidCommand) {
-		err = errors.New("protocol 0.11 has no external groups")
-	}
 	if err != nil || len(reply) == 0 {
 		return 0, false, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/paging"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -46,6 +47,7 @@ type request struct {
 	code     wire.Code
 	body     []byte
 	context  command.Context
+	after    paging.Cursor // of a list, if the connection's protocol has pages
 	maxReply uint32
 }
 
@@ -91,6 +93,9 @@ func loginRequest(login client.Credentials, version wire.Version) request {
 func (c *conn) call(ctx context.Context, q request) ([]byte, error) {
 	_ = c.socket.SetDeadline(time.Now().Add(requestTimeout)) // if the socket is closed, the write fails too
 	defer context.AfterFunc(ctx, func() { _ = c.socket.Close() })()
+	if v012.Paged(c.version, q.code) {
+		q.body = v012.AppendPageBlock(slices.Clip(q.body), paging.Query{Limit: paging.MaxLimit, After: q.after})
+	}
 	c.header.SetCommand(q.code, q.body)
 	frame := wire.AppendRequest(nil, c.header, q.body)
 	le.PutUint64(frame[offRequestContext:], q.context.Incarnation)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/cursor"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/protocol/paging"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -25,6 +26,7 @@ func newDecoder(reply []byte, version wire.Version) *decoder {
 }
 
 func (d *decoder) is012() bool     { return d.version >= v012.Version0 }
+func (d *decoder) isPaged() bool   { return d.version >= v012.Version3 }
 func (d *decoder) more() bool      { return d.OK() && len(d.Rest()) > 0 }
 func (d *decoder) bytes8() []byte  { return d.Take(int(d.U8())) }
 func (d *decoder) bytes32() []byte { return d.Take(int(d.U32())) }
@@ -60,6 +62,22 @@ func (d *decoder) roster() map[uint8]wire.Node {
 	return nodes
 }
 
+type page[T any] struct {
+	entries []T
+	next    paging.Cursor // zero on the last page
+}
+
+// readPage reads the reply to a list command, which before protocol 0.12.3 is the only page. entries reads to the end of the reply.
+func readPage[T any](d *decoder, entries func(*decoder) []T) page[T] {
+	if !d.isPaged() {
+		return page[T]{entries: entries(d)}
+	}
+	next, count := v012.ReadPageHeader(&d.Cursor)
+	p := page[T]{entries(d), next}
+	d.Require(len(p.entries) == int(count), "the page has another number of entries than its header states")
+	return p
+}
+
 func (d *decoder) streams() (all []Stream) {
 	for d.more() {
 		s := Stream{Stream: wire.Stream{
@@ -83,14 +101,25 @@ func (d *decoder) topic012() wire.Topic {
 
 func (d *decoder) topics() []wire.Topic {
 	var list wire.Topics
-	if !d.is012() || !d.more() {
+	switch {
+	case d.isPaged():
+		for d.more() {
+			list.Topics = append(list.Topics, d.topic012())
+		}
+	case d.is012() && d.more():
+		for count := d.U32(); count > 0 && d.OK(); count-- {
+			list.Topics = append(list.Topics, d.topic012())
+		}
+	default:
 		d.rest(&list)
-		return list.Topics
-	}
-	for count := d.U32(); count > 0 && d.OK(); count-- {
-		list.Topics = append(list.Topics, d.topic012())
 	}
 	return list.Topics
+}
+
+func (d *decoder) groups() []wire.Group {
+	var list wire.Groups
+	d.rest(&list)
+	return list.Groups
 }
 
 func (d *decoder) topicDetails() (t wire.TopicDetails) {

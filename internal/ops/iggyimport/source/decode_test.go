@@ -39,12 +39,12 @@ func TestTruncatedPollIsRefused(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add(pollReply(f))
 	f.Fuzz(func(t *testing.T, reply []byte) {
-		for _, v := range []wire.Version{wire.CurrentVersion, v012.Version0, v012.Version2} {
+		for _, v := range []wire.Version{wire.CurrentVersion, v012.Version0, v012.Version2, v012.Version3} {
 			d := func() *decoder { return newDecoder(reply, v) }
 			d().userDetails()
 			for _, n := range []int{
 				len(d().roster()), len(d().streams()), len(d().topics()), len(d().topicDetails().Partitions),
-				len(d().users()), len(d().polled().Batches),
+				len(d().users()), len(readPage(d(), (*decoder).groups).entries), len(d().polled().Batches),
 			} {
 				if n > len(reply) {
 					t.Fatalf("%d entries from %d bytes", n, len(reply))

@@ -80,8 +80,8 @@ func (r *Reader) connect(ctx context.Context, address string) (*conn, error) {
 		return c, nil
 	}
 	c, err := dial(ctx, &r.cfg, address, r.version)
-	if offer, ok := errors.AsType[*wire.IncompatibleVersionError](err); ok && offer.Max >= v012.Version0 && offer.Min <= v012.Version2 {
-		r.version = min(offer.Max, v012.Version2)
+	if offer, ok := errors.AsType[*wire.IncompatibleVersionError](err); ok && offer.Max >= v012.Version0 && offer.Min <= v012.Version3 {
+		r.version = min(offer.Max, v012.Version3)
 		c, err = dial(ctx, &r.cfg, address, r.version)
 	}
 	if err != nil {
