@@ -111,7 +111,8 @@ func (e *extensions) omissions(target *metadata.Catalog) (n notes) {
 	if e.groups.Incomplete {
 		n.add(NotExportable, "further Kafka groups", "a coordinator of the source is unavailable")
 	}
-	n.add(NotExportable, "mirrors, external groups and transactional ids", "the source is a Whippet; `whippet backup` and `whippet mirror` copy more of it")
+	n.add(NotExportable, "mirrors, external groups and transactional ids",
+		"the source is a Whippet; `whippet backup` and `whippet mirror` copy more of it")
 	return n
 }
 

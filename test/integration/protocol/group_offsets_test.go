@@ -9,7 +9,8 @@ import (
 )
 
 func offsetTarget(w *partitionWriter, kind wire.ConsumerKind, id wire.Identifier) wire.GetConsumerOffset {
-	return wire.GetConsumerOffset{Consumer: wire.Consumer{Kind: kind, ID: id}, Stream: w.stream, Topic: w.topic, Partition: wire.SomePartition(0)}
+	who := wire.Consumer{Kind: kind, ID: id}
+	return wire.GetConsumerOffset{Consumer: who, Stream: w.stream, Topic: w.topic, Partition: wire.SomePartition(0)}
 }
 
 func storeRequest(q wire.GetConsumerOffset, offset uint64) wire.Request {
