@@ -49,7 +49,8 @@ func TestFormsOfDeadLetters(t *testing.T) {
 					offsets += string(h.Value)
 				}
 			}
-			if !bytes.Equal(got.Key, want.Key) || !bytes.Equal(got.Value, want.Value) || offsets != c.offsets {
+			sameValue := bytes.Equal(got.Value, want.Value) && (got.Value == nil) == (want.Value == nil)
+			if !bytes.Equal(got.Key, want.Key) || !sameValue || offsets != c.offsets {
 				t.Errorf("%s: key %.9q, value %.9q, offsets %q", name, got.Key, got.Value, offsets)
 			}
 		}

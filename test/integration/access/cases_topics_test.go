@@ -20,7 +20,7 @@ var topicCommands = featureCases{
 func topicAccess(n sampleNames) []accessCase {
 	s, t := n.stream, n.topic
 	return []accessCase{
-		{&wire.GetStreams{}, anyFlag("ManageStreams ReadStreams"), "topic describe"},
+		{&wire.GetStreams{}, mayManageStream.or("ReadStreams", "ReadStream", ""), "topic describe"},
 		{&wire.GetStream{Stream: s}, mayManageStream.or("ReadStreams", "ReadStream", ""), "topic describe"},
 		{&wire.CreateStream{Name: "s"}, mayManageStreams, "permission"},
 		{&wire.CreateStream{Name: "new"}, mayManageStreams, ""},
@@ -29,7 +29,7 @@ func topicAccess(n sampleNames) []accessCase {
 		{&wire.PurgeStream{Stream: s}, mayManageStream, "permission, topic delete"},
 		{&wire.DeleteStream{Stream: s}, mayManageStream, "permission, topic delete"},
 
-		{&wire.GetTopics{Stream: s}, mayListTopics, "topic describe"},
+		{&wire.GetTopics{Stream: s}, mayReadTopic, "topic describe"},
 		{&wire.GetTopic{Stream: s, Topic: t}, mayReadTopic, "topic describe"},
 		{&wire.IdentifyTopic{Stream: s, Topic: t}, mayPollOrSend, "topic describe"},
 		{&wire.GetKafkaTopics{Select: wire.SelectByStream, Stream: s, Topic: t}, mayPollOrSend, "topic describe"},
