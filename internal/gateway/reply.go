@@ -222,7 +222,11 @@ func (r *Reply) sendsAway(err error) bool {
 	case wire.ErrTransientNotAccepted:
 		return !extended && r.c.f.Broker.Standing().Stranded()
 	case wire.ErrTransientNotCommitted:
-		return (!extended || is012(r.version)) && r.c.f.Broker.Standing().Stranded()
+		s := r.c.f.Broker.Standing()
+		if is012(r.version) { // its session outlives the link, so it may leave even if this node cannot tell whether it is cut off
+			return s.Stranded() || !s.SeesQuorum()
+		}
+		return !extended && s.Stranded()
 	}
 	return false
 }

@@ -252,12 +252,32 @@ func (f *fetch) round(last bool) (done bool, err error) {
 			f.locateRemote(ctx, t, last)
 		}
 	}
+	f.redirectIfCutOff()
 	f.begun = true
 	if last || f.settled() || f.enough(ctx) {
 		f.read(ctx, from)
 	}
 	f.expireLoads()
 	return last && !f.loading() || f.settled(), nil
+}
+
+// redirectIfCutOff fails the unavailable targets with ErrNotPrimary while a quorum may be working without this node. Iggy's SDKs keep a
+// partition's route after a section with a transient error, so they would read nothing until this node returns.
+func (f *fetch) redirectIfCutOff() {
+	c := f.conn
+	if f.q.Single || c.peer.Transport == wire.TransportHTTP || c.forwarded.Load() { // these clients drop the route anyway, or have no other
+		return
+	}
+	for i := range f.targets {
+		t := &f.targets[i]
+		if !t.unavailable() || t.loading || t.storeDown {
+			continue
+		}
+		// Rejected connections look like stopped peers, so a node that sees no quorum may be cut off too.
+		if s := c.b.Standing(); s.CutOff() || !s.SeesQuorum() {
+			t.fail(command.ErrNotPrimary)
+		}
+	}
 }
 
 // loading reports whether a target waits for the object store. That extends the wait, since an empty reply means the end of the partition.

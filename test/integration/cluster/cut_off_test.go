@@ -177,3 +177,46 @@ func TestNodeWithoutQuorumAnswersKafkaClientsWhileItLeads(t *testing.T) {
 		}
 	})
 }
+
+// After a section with status 58, Iggy's SDKs would fetch from this node for as long as it is cut off.
+func TestFetchOnACutOffNodeIsRedirected(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		const cutOff = 1
+		n := fleet.StartNodes(f, nil)
+		stream, topic := n.TopicOn(n.Login(0), 2)
+		n.Move(stream, topic, 0, cutOff)
+		n.Move(stream, topic, 1, 2) // the session has no link to that node, so this one is its proxy
+		reader := fleet.NewFetcher(t, n.S[cutOff])
+		link := reader.Login(n.S[cutOff], fleet.RootCredentials)
+		n.Isolate(cutOff, true)
+		defer n.Isolate(cutOff, false)
+		time.Sleep(fleet.StallBound) // virtual
+		link.Write(reader.FetchFrame(1, 0, 1))
+		a, err := link.TryRead(fleet.StallBound)
+		if err != nil {
+			t.Fatalf("the fetch is not answered: %v", err)
+		}
+		if got := fleet.SectionsOf(a); got != "0!89 1!89" {
+			t.Errorf("the fetch gets %s", got)
+		}
+	})
+}
+
+// Iggy's Node.js SDK repeats a send of unknown outcome on the same link until that closes.
+func TestNodeWithRejectedLinksSendsIggyProducersAway(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		led := f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		c := f.LoginFrames012(1)
+		reject := func(on bool) {
+			f.Net.Reject(fleet.HostOf(1), fleet.HostOf(2), on)
+			f.Net.Reject(fleet.HostOf(1), fleet.HostOf(3), on)
+		}
+		reject(true)
+		defer reject(false)
+		if last, _ := c.Persist(c.SendRequest(led[1][0])); !last.Closed {
+			t.Errorf("a send of unknown outcome ended with %v", last)
+		}
+	})
+}
