@@ -276,6 +276,26 @@ interop-cli-0.12: # Iggy's CLI of protocol 0.12, on one node and on three (build
 interop-cluster: # both of them against clusters of three nodes with split primaries (minutes; CLIENT=python or rust for one)
 	./test/interop/cluster/run $(or $(CLIENT),all)
 
+iggysdk = $(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/interop/iggysdk -sdk $(1) -iggy '$(abspath $(IGGY))'
+
+.PHONY: interop-go
+interop-go: # Iggy's Go SDK through failovers, and its own tests (minutes; RUN=Suite or RUN=Failover/Kill for a part)
+	cd test/interop/iggysdk/programs/go && $(CHECK) $(GO) vet .
+	$(call iggysdk,go)
+
+.PHONY: interop-node
+interop-node: # the same for the Node.js SDK that has been built in the checkout IGGY=PATH
+	$(call iggysdk,node)
+
+.PHONY: interop-java
+interop-java: bin/interop-java/installed # the same for the Java SDK
+	$(call iggysdk,java)
+
+bin/interop-java/installed: test/interop/iggysdk/programs/pom.xml
+	rm -rf $(@D)
+	mvn --batch-mode --quiet --file $< dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(@D)
+	touch $@
+
 .PHONY: interop-kafka
 interop-kafka: build ## Kafka's clients and tools (RUN=Clients/java for one)
 	cd test/interop/kafka && $(CHECK) $(GO) test -count=1 -timeout 2h -v -run '$(RUN)' .
