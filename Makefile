@@ -296,6 +296,11 @@ bin/interop-java/installed: test/interop/iggysdk/programs/pom.xml
 	mvn --batch-mode --quiet --file $< dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(@D)
 	touch $@
 
+.PHONY: interop-import
+interop-import: build # "whippet import iggy" from a real server of Iggy 0.10 (IGGY_SERVER=FILE)
+	@test -x '$(IGGY_SERVER)' || { echo 'set IGGY_SERVER to the path of an iggy-server binary' >&2; exit 2; }
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -v -run '$(RUN)' ./test/interop/iggyserver -whippet $(CURDIR)/bin/whippet -iggy-server '$(abspath $(IGGY_SERVER))'
+
 .PHONY: interop-kafka
 interop-kafka: build ## Kafka's clients and tools (RUN=Clients/java for one)
 	cd test/interop/kafka && $(CHECK) $(GO) test -count=1 -timeout 2h -v -run '$(RUN)' .
