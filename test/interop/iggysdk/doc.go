@@ -7,6 +7,6 @@
 //	application consume ADDRESS TOPIC    joins the group "billing" with automatic commits, and prints "delivered PAYLOAD"
 //
 // An application uses the stream "shop" and the SDK's default settings. It prints "ready" when it has connected, and exits when its input
-// closes. If the outcome of a send is unknown, it prints "uncertain PAYLOAD" and asks the SDK once to resolve it. Any other error of
-// the SDK ends it with a nonzero status.
+// closes. If a send times out, it prints "retrying PAYLOAD", and resolves or repeats the send once. Any other error of the SDK ends it
+// with a nonzero status.
 package iggysdk

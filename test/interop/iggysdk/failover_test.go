@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
@@ -69,8 +70,8 @@ func TestFailover(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	for _, w := range workloads {
-		if uncertain := w.uncertainSends(); len(uncertain) > 0 {
-			t.Errorf("%s: the sends of records %v returned an unknown outcome", w.topic, uncertain)
+		if retried := w.retriedSends(); len(retried) > 0 {
+			t.Errorf("%s: the application had to retry the sends of records %v", w.topic, retried)
 		}
 		for _, a := range w.applications {
 			check(t, a.stop(ctx))
@@ -78,8 +79,8 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// No server can answer a request that a hung node has received, so here a send may time out with an unknown outcome. So may a commit,
-// which then fails the Go consumer's shutdown.
+// No server can answer a request that a hung node has received, so here a send may time out. So may a commit, which then
+// fails the Go consumer's shutdown.
 func TestHungNode(t *testing.T) {
 	t.Parallel()
 	if _, ok := selectedSDK(t).(nodeSDK); ok {
@@ -114,6 +115,16 @@ func runFailovers(t *testing.T, steps []step) []*workload {
 		busy.awaitDelivery(ctx, t, busy.sent()+50)
 		idle.sendRound(ctx, t)
 	}
+	reportPauses := func(t *testing.T, name string, event func()) {
+		t.Helper()
+		began := time.Now()
+		firstBusy := busy.sent() - 1
+		firstIdle := idle.sent()
+		event()
+		awaitProgress(t)
+		t.Logf("%s in %.0f s, longest pauses: %s; %s", name, time.Since(began).Seconds(), busy.longestPauses(firstBusy),
+			idle.longestPauses(firstIdle))
+	}
 	for _, step := range steps {
 		passed := t.Run(step.name, func(t *testing.T) {
 			check(t, c.TransferMetadata(ctx, step.metadataLeader))
@@ -121,15 +132,12 @@ func runFailovers(t *testing.T, steps []step) []*workload {
 			restorePrimaries(t, c, idle.topic, step.node)
 			awaitProgress(t)
 
-			firstBusy := busy.sent() - 1
-			firstIdle := idle.sent()
-			repair := step.fault(t, c, c.Node(step.node))
-			awaitProgress(t)
-			t.Logf("longest pauses: %s; %s", busy.longestPauses(firstBusy), idle.longestPauses(firstIdle))
-
-			check(t, repair())
-			check(t, c.WaitConnected(ctx))
-			awaitProgress(t)
+			var repair func() error
+			reportPauses(t, "failover", func() { repair = step.fault(t, c, c.Node(step.node)) })
+			reportPauses(t, "return", func() {
+				check(t, repair())
+				check(t, c.WaitConnected(ctx))
+			})
 		})
 		if !passed {
 			t.FailNow()

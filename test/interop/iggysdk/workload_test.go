@@ -32,9 +32,9 @@ type workload struct {
 	applications []*application
 	fail         context.CancelCauseFunc // ends all waits of the test
 
-	mu        sync.Mutex
-	records   []record
-	uncertain []int // records whose send returned an unknown outcome
+	mu      sync.Mutex
+	records []record
+	retried []int // records whose send returned an error to the application
 }
 
 // record has the times of a record's events, which are zero until they happen.
@@ -63,10 +63,10 @@ func (w *workload) eventHandler() func(line string) {
 		event, payload, _ := strings.Cut(line, " ")
 		n, err := strconv.Atoi(payload)
 		switch {
-		case err != nil || n < 0 || n >= len(w.records) || !slices.Contains([]string{"acknowledged", "uncertain", "delivered"}, event):
+		case err != nil || n < 0 || n >= len(w.records) || !slices.Contains([]string{"acknowledged", "retrying", "delivered"}, event):
 			w.fail(fmt.Errorf("%s: unexpected output %q", w.topic, line))
-		case event == "uncertain":
-			w.uncertain = append(w.uncertain, n)
+		case event == "retrying":
+			w.retried = append(w.retried, n)
 		case event == "acknowledged":
 			w.records[n].acknowledged = time.Now()
 		case !w.records[n].delivered.IsZero():
@@ -80,10 +80,10 @@ func (w *workload) eventHandler() func(line string) {
 	}
 }
 
-func (w *workload) uncertainSends() []int {
+func (w *workload) retriedSends() []int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.uncertain)
+	return slices.Clone(w.retried)
 }
 
 // sent is the number of records that the producer has been given.

@@ -5,7 +5,9 @@ import java.util.concurrent.CompletionException;
 import org.apache.iggy.client.async.reader.IggyConsumer;
 import org.apache.iggy.client.async.tcp.AsyncIggyTcpClient;
 import org.apache.iggy.consumergroup.Consumer;
+import org.apache.iggy.exception.IggyErrorCode;
 import org.apache.iggy.exception.IggyOperationException;
+import org.apache.iggy.exception.IggyServerException;
 import org.apache.iggy.identifier.ConsumerId;
 import org.apache.iggy.identifier.StreamId;
 import org.apache.iggy.identifier.TopicId;
@@ -41,14 +43,18 @@ public class Application {
         for (var line = IO.readln(); line != null; line = IO.readln()) {
             var fields = line.split(" ");
             var partition = Partitioning.partitionId(Long.parseLong(fields[0]));
+            var messages = List.of(Message.of(fields[1]));
             try {
-                client.messages().sendMessages(STREAM, topic, partition, List.of(Message.of(fields[1]))).join();
+                client.messages().sendMessages(STREAM, topic, partition, messages).join();
             } catch (CompletionException error) {
-                if (!(error.getCause() instanceof IggyOperationException uncertain)) {
-                    throw error;
+                IO.println("retrying " + fields[1]);
+                switch (error.getCause()) {
+                    case IggyOperationException uncertain ->
+                        client.resolveOperation(uncertain.getOperationId(), Duration.ofSeconds(30)).join();
+                    case IggyServerException refused when refused.getErrorCode() == IggyErrorCode.TRANSIENT_NOT_ACCEPTED ->
+                        client.messages().sendMessages(STREAM, topic, partition, messages).join();
+                    default -> throw error;
                 }
-                IO.println("uncertain " + fields[1]);
-                client.resolveOperation(uncertain.getOperationId(), Duration.ofSeconds(30)).join();
             }
             IO.println("acknowledged " + fields[1]);
         }

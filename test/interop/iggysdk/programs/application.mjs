@@ -17,7 +17,7 @@ async function produce() {
       await client.message.send({ streamId, topicId, partition: Partitioning.PartitionId(Number(partition)), messages: [{ payload }] });
     } catch (error) {
       if (!(error instanceof OperationUncertainError)) throw error;
-      console.log(`uncertain ${payload}`);
+      console.log(`retrying ${payload}`);
       await client.resolveOperation(error.operationId);
     }
     console.log(`acknowledged ${payload}`);

@@ -45,7 +45,7 @@ func produce(ctx context.Context, c iggy.Client, stream, topic iggy.Identifier) 
 		messages := []iggy.IggyMessage{must(iggy.NewIggyMessage(payload))}
 		_, err := c.SendMessages(ctx, stream, topic, iggy.PartitionId(partition), messages)
 		if uncertain, ok := errors.AsType[iggyerror.OperationUncertain](err); ok {
-			fmt.Printf("uncertain %s\n", payload)
+			fmt.Printf("retrying %s\n", payload)
 			err = c.ResolveOperation(ctx, uncertain.OperationID)
 		}
 		check(err)
