@@ -2,7 +2,6 @@ package server
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/netip"
 	"time"
@@ -72,7 +71,7 @@ func (k *kafkaSecurer) advertisedHosts(certFile string) (hosts []string) {
 // verifyClients returns a configuration that asks for client certificates. Each handshake uses the current content of the CA file.
 func (k *kafkaSecurer) verifyClients(base *tls.Config, security config.KafkaSecurity, listener string) (*tls.Config, error) {
 	file := security.ClientCAFile
-	roots, err := newReloader(k.s.log, "client_ca_file of "+listener, func() (*x509.CertPool, error) { return loadCAs(file) }, file)
+	roots, err := k.s.authorities("client_ca_file of "+listener, file)
 	if err != nil {
 		return nil, fmt.Errorf("client_ca_file: %w", err)
 	}

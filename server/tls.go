@@ -113,7 +113,7 @@ func (s *Server) peerTLS(c config.ClusterTLS) (server, client *tls.Config, err e
 	}
 	var rules *certificateRules
 	if c.CAFile != "" {
-		roots, err := newReloader(s.log, "cluster.tls.ca_file", func() (*x509.CertPool, error) { return loadCAs(c.CAFile) }, c.CAFile)
+		roots, err := s.authorities("cluster.tls.ca_file", c.CAFile)
 		if err != nil {
 			return nil, nil, fmt.Errorf("cluster.tls.ca_file: %w", err)
 		}
@@ -139,16 +139,9 @@ func (s *Server) peerTLS(c config.ClusterTLS) (server, client *tls.Config, err e
 	return server, client, nil
 }
 
-func loadCAs(file string) (*x509.CertPool, error) {
-	pem, err := textfile.Read(file)
-	if err != nil {
-		return nil, err
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s contains no certificate", file)
-	}
-	return roots, nil
+// authorities loads a CA file, and again whenever it changes.
+func (s *Server) authorities(key, file string) (*reloader[*x509.CertPool], error) {
+	return newReloader(s.log, key, func() (*x509.CertPool, error) { return textfile.Authorities(file) }, file)
 }
 
 // verifyPeer checks that the peer's certificate chain leads to one of the roots.

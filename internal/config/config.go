@@ -9,9 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/dial"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
@@ -489,10 +489,7 @@ func (n Node) HostFor(client netip.Addr) string {
 }
 
 // Loopback reports whether only this machine can reach the node.
-func (n Node) Loopback() bool {
-	ip, err := netip.ParseAddr(n.Host)
-	return err == nil && ip.IsLoopback() || strings.EqualFold(n.Host, "localhost")
-}
+func (n Node) Loopback() bool { return dial.LoopbackHost(n.Host) }
 
 // PeerAddress is where other nodes dial.
 func (n Node) PeerAddress() string {

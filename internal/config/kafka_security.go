@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"math"
@@ -295,9 +294,6 @@ func checkCAFile(file string) error {
 	if file == "" {
 		return errors.New("client_auth needs them")
 	}
-	pem, err := textfile.Read(file)
-	if err == nil && !x509.NewCertPool().AppendCertsFromPEM(pem) {
-		return errors.New("it contains no certificate")
-	}
+	_, err := textfile.Authorities(file)
 	return err
 }

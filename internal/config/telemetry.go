@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"log/slog"
 	"maps"
@@ -91,11 +90,8 @@ func (t Telemetry) Exporter() (cfg telemetry.Config, err error) {
 func loadClientTLS(table, caFile, certFile, keyFile string) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if caFile != "" {
-		c.RootCAs = x509.NewCertPool()
-		pem, err := textfile.Read(caFile)
-		if err == nil && !c.RootCAs.AppendCertsFromPEM(pem) {
-			err = errors.New("it contains no certificate")
-		}
+		var err error
+		c.RootCAs, err = textfile.Authorities(caFile)
 		if err != nil {
 			return nil, &Problem{Key: table + ".ca_file", Given: show(caFile), Takes: "expected a PEM file: " + err.Error()}
 		}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"strconv"
 	"strings"
@@ -138,14 +137,10 @@ func (t ClusterTLS) unusableAuthority() []*Problem {
 		p.Given, p.Takes = "nothing", takes+" while cluster.tls.self_signed is false"
 		return []*Problem{p}
 	}
-	pem, err := textfile.Read(t.CAFile)
-	switch {
-	case err != nil:
-		p.Takes = takes + ": " + err.Error()
-	case !x509.NewCertPool().AppendCertsFromPEM(pem):
-		p.Takes = takes + ": it contains no certificate"
-	default:
+	_, err := textfile.Authorities(t.CAFile)
+	if err == nil {
 		return nil
 	}
+	p.Takes = takes + ": " + err.Error()
 	return []*Problem{p}
 }

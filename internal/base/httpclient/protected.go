@@ -1,9 +1,9 @@
 package httpclient
 
 import (
-	"net/netip"
 	"net/url"
-	"strings"
+
+	"github.com/whippetmq/whippet/internal/base/dial"
 )
 
 // Protected reports whether requests to a URL may carry secrets: it uses HTTPS, or HTTP on the loopback interface, and has no credentials.
@@ -12,7 +12,5 @@ func Protected(text string) bool {
 	if err != nil || u.Hostname() == "" || u.User != nil {
 		return false
 	}
-	ip, _ := netip.ParseAddr(u.Hostname()) // a name gives the zero address
-	loopback := ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")
-	return u.Scheme == "https" || u.Scheme == "http" && loopback
+	return u.Scheme == "https" || u.Scheme == "http" && dial.LoopbackHost(u.Hostname())
 }

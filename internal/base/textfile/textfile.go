@@ -5,6 +5,7 @@ package textfile
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -78,4 +79,17 @@ func KeyPair(certFile, keyFile string) (*tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	return &pair, err
+}
+
+// Authorities loads the certificates of a PEM file. An error about its content does not name the file.
+func Authorities(file string) (*x509.CertPool, error) {
+	pem, err := Read(file)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, errors.New("it contains no certificate")
+	}
+	return roots, nil
 }
