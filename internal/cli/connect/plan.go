@@ -109,8 +109,12 @@ func (in *Input) replaceCredentials(o *client.Options) (err error) {
 }
 
 // environmentToken returns the access token of the environment, which takes precedence over its username. A user who is named for Whippet
-// is not replaced by a token that may be meant for an Iggy server.
+// is not replaced by a token that may be meant for an Iggy server. A Kafka listener gets none: it may be another system's, and unlike a
+// password for SCRAM, a token is sent as it is.
 func (in *Input) environmentToken() string {
+	if in.NamesBootstrapServer() || in.Flags["command-config"] != "" {
+		return ""
+	}
 	if in.Getenv("WHIPPET_USERNAME") != "" {
 		return in.Getenv("WHIPPET_TOKEN")
 	}

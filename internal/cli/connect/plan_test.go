@@ -209,6 +209,15 @@ func TestWhichAddressGetsWhichCredentials(t *testing.T) {
 	}
 }
 
+func TestKafkaListenerGetsNoTokenFromTheEnvironment(t *testing.T) {
+	s := situation{env: map[string]string{"IGGY_TOKEN": "te"}, file: "bootstrap.servers=file.test:1"}
+	for _, flags := range []string{"kafka-listener=true tcp-server-address=" + remote, "command-config=x"} {
+		if _, login := s.decide(t, flags); login != nobody {
+			t.Errorf("%s: the listener gets %s", flags, login)
+		}
+	}
+}
+
 func checkAdvertised(t *testing.T, p Plan, loopback bool) {
 	t.Helper()
 	for address, want := range map[string]bool{
