@@ -15,7 +15,7 @@ import (
 type consumerCopyCmd struct {
 	core.TopicArgs `embed:""`
 	Consumer       core.Ident `arg:"" name:"consumer" help:"ID or name of the consumer or group."`
-	Kind           string     `name:"kind" short:"k" enum:"any,consumer,c,consumer-group,cg,external-group,eg,kafka-group,kg" default:"any" help:"consumer (c), consumer-group (cg) or kafka-group (kg); required only if several have this name. The offsets of an external-group (eg) are copied unchanged."`
+	Kind           string     `name:"kind" short:"k" enum:"any,consumer,c,consumer-group,cg,external-group,eg,kafka-group,kg" default:"any" help:"consumer (c), consumer-group (cg) or kafka-group (kg); required only if several have this name. An external-group (eg) needs this flag and its name; its offsets are copied unchanged."`
 	To             core.Ident `arg:"" name:"to" help:"ID or name of the consumer or group that gets the positions. It is created if necessary."`
 	ToKind         string     `name:"to-kind" required:"" enum:"consumer,c,consumer-group,cg,kafka-group,kg" placeholder:"KIND" help:"Its kind: consumer (c), consumer-group (cg) or kafka-group (kg)."`
 

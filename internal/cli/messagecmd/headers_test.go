@@ -62,6 +62,7 @@ func TestMessageFile(t *testing.T) {
 	in := []wire.MessageView{
 		{Offset: 7, Timestamp: 9, OriginTimestamp: 8, ID: wire.U128{Hi: 1, Lo: 2}, Checksum: 3, Payload: []byte("hello"), HeadersBytes: headers},
 		{ID: wire.U128{Lo: 5}, Payload: []byte("x")},
+		{ID: wire.U128{Lo: 6}, Payload: []byte{}},
 	}
 	var file []byte
 	for _, m := range in {
@@ -70,7 +71,7 @@ func TestMessageFile(t *testing.T) {
 	r := bytes.NewReader(file)
 	for i, want := range in {
 		m, n, err := readMessageFile(r)
-		if err != nil || m.ID != want.ID || string(m.Payload) != string(want.Payload) ||
+		if err != nil || m.ID != want.ID || m.Payload == nil || string(m.Payload) != string(want.Payload) ||
 			string(m.HeadersBytes) != string(want.HeadersBytes) || m.OriginTimestamp != want.OriginTimestamp {
 			t.Errorf("message %d: %+v (%d bytes), %v", i, m, n, err)
 		}
@@ -86,6 +87,9 @@ func TestMessageFile(t *testing.T) {
 	}
 	if _, _, err := readMessageFile(strings.NewReader(strings.Repeat("plain text ", 20))); err == nil {
 		t.Error("a text file is read as messages")
+	}
+	if _, _, err := readMessageFile(bytes.NewReader(make([]byte, 200))); err == nil {
+		t.Error("a file of zeros is read as messages")
 	}
 }
 

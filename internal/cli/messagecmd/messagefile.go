@@ -49,7 +49,9 @@ func readMessageFile(r io.Reader) (m wire.Message, size int, err error) {
 	switch {
 	case le.Uint64(h[56:]) != 0:
 		return m, 0, errors.New("not a message dump (reserved bytes are not zero); use --lines for text")
-	case payload == 0 || payload > wire.MaxPayloadSize:
+	case h == [fileHeaderSize]byte{}:
+		return m, 0, errors.New("not a message dump (a header has only zeros); use --lines for text")
+	case payload > wire.MaxPayloadSize:
 		return m, 0, fmt.Errorf("not a message dump (invalid payload length %d); use --lines for text", payload)
 	case headers > wire.MaxHeadersSize:
 		return m, 0, fmt.Errorf("not a message dump (invalid header length %d); use --lines for text", headers)

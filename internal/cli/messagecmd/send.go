@@ -59,7 +59,7 @@ type SentRange struct {
 type sendView struct {
 	Messages   uint64      `json:"messages"`
 	Bytes      uint64      `json:"bytes"`
-	EmptyLines uint64      `json:"empty_lines,omitempty"` // left out: a payload has at least one byte
+	EmptyLines uint64      `json:"empty_lines,omitempty"` // left out
 	Partitions []SentRange `json:"partitions"`
 	Warning    string      `json:"warning,omitempty"`
 }
@@ -308,7 +308,7 @@ func arguments(rest []string) func() (client.Message, error) {
 		m := rest[0]
 		rest = rest[1:]
 		if m == "" {
-			return client.Message{}, core.BadUsage("empty message: a payload must have at least one byte")
+			return client.Message{}, core.BadUsage("empty message: check for an unset variable in the arguments")
 		}
 		return client.Message{Payload: []byte(m)}, nil
 	}
