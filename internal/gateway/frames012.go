@@ -55,8 +55,9 @@ func (c *conn) read012(h *Header, body []byte, r *Reply) (later bool, err error)
 	switch h.Code {
 	case wire.CodePing:
 		c.client.CheckLinks()
-		r.tellFloor(c.client.Routes.FloorForPing(h.Context.MetadataPosition))
-		return false, nil
+		floor, err := c.client.Routes.Ping(h.Context.MetadataPosition)
+		r.tellFloor(floor)
+		return false, err
 	case wire.CodePollMessages, v012.CodePollMessagesDeferred, v012.CodeFetchMessages:
 		if v012.External(body) { // such a group only stores offsets
 			return false, c.invalid(wire.ErrFeatureUnavailable)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -78,7 +79,7 @@ func (s *routeResets) raiseFloor() bool {
 func (s *routeResets) deliver(c *Conn) (done bool) {
 	bound := c.bound.Load()
 	reset := &c.Routes.reset
-	if c.Routes.use() != StickyRoutes || bound == nil || c.forwarded.Load() || c.ctx.Err() != nil || reset.told.Load() >= s.floor.Load() {
+	if !c.Routes.takesResets() || bound == nil || c.ctx.Err() != nil || reset.told.Load() >= s.floor.Load() {
 		return true
 	}
 	if s.b.since()-time.Duration(c.seen.Load()) < resetSilence || c.peer.Busy() {
@@ -96,7 +97,7 @@ func (s *routeResets) deliver(c *Conn) (done bool) {
 // Floor returns the metadata position below which the client must discard its routes, or 0. The caller puts it into the reply to a bind
 // or a lookup. It may be called from any goroutine.
 func (r *Routes) Floor() uint64 {
-	if r.use() != StickyRoutes {
+	if !r.takesResets() {
 		return 0
 	}
 	floor := r.c.b.resets.floor.Load()
@@ -104,16 +105,31 @@ func (r *Routes) Floor() uint64 {
 	return floor
 }
 
-// FloorForPing is Floor for a ping, whose client has reached the position known. The client accepts a floor in the reply to a heartbeat,
-// but not to a ping of the application. The two look alike, but the application's go only to the metadata leader.
-func (r *Routes) FloorForPing(known uint64) uint64 {
+// Ping is Floor for a ping, whose client has reached the position known.
+//
+// The client accepts a floor in the reply to a heartbeat, but fails a ping of the application that gets one. The two look alike, but the
+// application's go only to the node that the client takes for the metadata leader. So the leader tells no floor, and the other nodes
+// refuse pings while they have none to tell. A heartbeat ignores that. A ping of the application finds the leader, and is repeated there.
+func (r *Routes) Ping(known uint64) (floor uint64, err error) {
+	bound := r.c.bound.Load()
+	if !r.takesResets() || bound == nil {
+		return 0, nil
+	}
 	b := r.c.b
-	if known >= b.resets.floor.Load() {
+	behind := known < b.resets.floor.Load()
+	if !behind {
 		r.reset.told.Store(known)
-		return 0
 	}
-	if b.meta.Leadership().Elected {
-		return 0
+	switch {
+	case b.meta.Leadership().Elected:
+		return 0, nil
+	case behind:
+		return r.Floor(), nil
+	case r.reaches(b.Standing().UsableLeader(), bound.client):
+		return 0, command.ErrNotPrimary
 	}
-	return r.Floor()
+	return 0, nil
 }
+
+// takesResets excludes a forwarded client, whose routes all name the node that it is connected to.
+func (r *Routes) takesResets() bool { return r.use() == StickyRoutes && !r.c.forwarded.Load() }

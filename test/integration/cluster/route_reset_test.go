@@ -10,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -133,6 +134,37 @@ func TestBusyGoClientKeepsItsLinkAndItsPings(t *testing.T) {
 		lookup := r.Exchange(r.links[r.leader], r.Frame(wire.OpNonReplicated, 105, query))
 		if floor := toldPosition(lookup); floor <= r.route.MetadataPosition || floor > binary.LittleEndian.Uint64(lookup.Body[8:]) {
 			t.Errorf("a lookup tells position %d: %+v", floor, lookup)
+		}
+	})
+}
+
+// A client that takes a follower for the metadata leader must be corrected before a reset fails one of its pings.
+func TestGoClientsPingIsSentToTheMetadataLeader(t *testing.T) {
+	withStickyRig(t, func(t *testing.T, r *stickyRig) {
+		if a := r.ping(r.follower, r.Session); a.Header.Status != command.ErrNotPrimary || toldPosition(a) != 0 {
+			t.Errorf("ping on a follower: %+v", a)
+		}
+		_ = r.links[r.leader].Conn.Close()
+		fleet.Eventually(t, func() bool { return r.ping(r.follower, r.Session).Code() == 0 }) // it could not be repeated there
+	})
+}
+
+// All pings of a forwarded client go to its one node, whichever is the metadata leader.
+func TestForwardedGoClientGetsNoRouteReset(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, func(c *server.Config) { c.Cluster.ForwardedNetworks = []string{"0.0.0.0/0"} })
+		leader := n.Leader()
+		s := fleet.NewLeasedSession(t)
+		s.Sdk = "go-sdk"
+		link := s.Login(n.S[(leader+1)%3], fleet.RootCredentials)
+		n.Crash((leader + 2) % 3)
+		for range 3 {
+			time.Sleep(time.Second)
+			a := doIn(s, link, command.Context{MetadataPosition: s.Session}, &wire.Ping{})
+			if a.Code() != 0 || toldPosition(a) != 0 {
+				t.Fatalf("ping: %+v", a)
+			}
 		}
 	})
 }
