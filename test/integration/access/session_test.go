@@ -106,7 +106,7 @@ func testSignInRefusals(t *testing.T, f *fleet.Fleet) {
 	}
 	// Clients of the next generation put a random id in place of the checksum. They can tell their users what is served, so they have to
 	// hear it; a damaged login of this generation is a damaged frame.
-	for v, want := range map[wire.Version]wire.EvictionReason{wire.PackVersion(0, 12, 3): wire.EvictIncompatibleProtocol,
+	for v, want := range map[wire.Version]wire.EvictionReason{wire.PackVersion(0, 12, 4): wire.EvictIncompatibleProtocol,
 		wire.CurrentVersion: 0} {
 		body := (&wire.LoginRegister{Version: version(v), Username: "iggy", Password: "iggy"}).Append(nil)
 		a := r.Bare(wire.RequestHeader{Client: r.Client, Operation: wire.OpRegister, RequestChecksum: wire.NewID()}, body)
