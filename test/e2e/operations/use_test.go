@@ -183,7 +183,8 @@ func TestIggyPage(t *testing.T) {
 	w.replace("iggy://USER:PASSWORD@old.example.com:8090", from)
 	w.replace("whippet://USER:PASSWORD@new.example.com:8090", to)
 	w.replace("whippet consumer get ", "whippet consumer-group create shop parcels delivery\nwhippet consumer get ") // as the worker does
-	const copyOffsets = "whippet --connect $WHIPPET consumer copy shop orders kafka.cg."                             // only Iggy 0.10 exports these offsets
+	// Only Iggy 0.10 exports these offsets.
+	const copyOffsets = "whippet --connect $WHIPPET consumer copy shop orders kafka.cg."
 	w.replace(copyOffsets, "whippet --connect $WHIPPET consumer-offset set kafka.cg.reports shop orders 0 1 -k eg\n"+copyOffsets)
 	want := []string{"2 committed offsets, 2 users", "Dry run: up to 3 messages", "Copied 3 messages", "The import is finished"}
 	if w.usePython("apache_iggy") {
