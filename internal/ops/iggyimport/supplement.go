@@ -59,7 +59,8 @@ func ParseSupplement(document []byte) (s Supplement, err error) {
 			return s, fmt.Errorf("user %q needs a password or tokens, each of 1 to 255 bytes", name)
 		}
 	}
-	if s.Users = file.Users; len(s.Users)+len(s.Consumers)+len(file.External) == 0 {
+	s.Users = file.Users
+	if len(s.Users)+len(s.Consumers)+len(file.External) == 0 {
 		return s, errors.New("the file lists nothing; " + supplementForm)
 	}
 	return s, nil
