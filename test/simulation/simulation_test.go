@@ -247,6 +247,13 @@ func TestPlansSurviveSaving(t *testing.T) {
 	}
 }
 
+func TestWorkloadsOfOneRowAreDifferentClients(t *testing.T) {
+	got := actorNames([]Workload{{Row: "producer"}, {Row: "scanner"}, {Row: "producer", Topic: 1}, {Row: "producer"}})
+	if want := []string{"producer", "scanner", "producer #2", "producer #3"}; !slices.Equal(got, want) {
+		t.Errorf("got the names %q, want %q", got, want)
+	}
+}
+
 func TestShrinkKeepsOnlyTheCause(t *testing.T) {
 	plan := Generate(1)
 	cause := plan.Steps[1]

@@ -160,11 +160,27 @@ func (w *world) startWorkloads(ctx context.Context) {
 	if w.mirror != nil {
 		w.startActor(ctx, &mirrorProbe, mirrorProbe.name, Workload{}, nil)
 	}
-	for _, plan := range w.plan.Workloads {
+	names := actorNames(w.plan.Workloads)
+	for i, plan := range w.plan.Workloads {
 		if row := findWorkload(plan.Row); !row.unrouted || !w.plan.Cluster.NoForwarding {
-			w.startActor(ctx, row, row.name, plan, new(deliveries))
+			w.startActor(ctx, row, names[i], plan, new(deliveries))
 		}
 	}
+}
+
+// actorNames numbers the workloads that repeat a row. The model tells producers and readers apart by name alone, so it would expect one
+// order from two clients that share one.
+func actorNames(plans []Workload) (names []string) {
+	seen := map[string]int{}
+	for _, plan := range plans {
+		name := plan.Row
+		seen[plan.Row]++
+		if n := seen[plan.Row]; n > 1 {
+			name = fmt.Sprint(name, " #", n)
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 func (w *world) startActor(parent context.Context, row *workload, name string, plan Workload, received *deliveries) {
