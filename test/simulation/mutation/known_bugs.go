@@ -138,7 +138,7 @@ var knownBugs = []bug{
 	}},
 	// A node on an old copy of its volume gets a new start counter, and waits for the old one to be recorded.
 	{"old-volume", []edit{
-		before("server/services.go", "s.broker = broker.New(bc)", `
+		before("server/server.go", "s.startServices(bc, o)", `
 			if opened := s.currentStart(); planted {
 				bc.Start = func() metadata.NodeStart { return opened }
 			}`),
