@@ -136,7 +136,11 @@ func TestProxyThatCouldReadGetsNoLink(t *testing.T) {
 	}{
 		{"it terminates TLS", "must pass TLS through", func(server, client *tls.Config, in, out net.Conn) {
 			secure := tls.Server(in, server)
-			splice(secure, secure, tls.Client(out, client))
+			upstream := tls.Client(out, client)
+			// Otherwise one direction would wait for the other's handshake on a mutex, which stops virtual time.
+			if secure.Handshake() == nil && upstream.Handshake() == nil {
+				splice(secure, secure, upstream)
+			}
 		}},
 		{"it blocks TLS", "a firewall that blocks it", func(_, _ *tls.Config, in, out net.Conn) {
 			r := bufio.NewReader(in)
