@@ -590,7 +590,7 @@ func (k *Consumer) store(ctx context.Context, p *position, since time.Time) erro
 		return err
 	}
 	err = k.storeOffset(ctx, p.partition, offset, in)
-	if err != nil && (k.group == nil || !isNotOwner(err)) {
+	if err != nil && (k.group == nil || !errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned)) {
 		if errors.Is(err, wire.ErrInvalidOffset) || errors.Is(err, ErrNotFound) {
 			k.c.topics.invalidate(k.stream, k.topic) // perhaps it is another one by now
 		}

@@ -391,7 +391,12 @@ func (m *membership) write(ctx context.Context, partition uint32, offset uint64,
 	if !m.whippet.Load() {
 		in.generation = 0
 	}
-	return m.k.c.storeOffset(ctx, m.k.as, m.k.stream, m.k.topic, partition, offset, in.generation)
+	err := m.k.c.storeOffset(ctx, m.k.as, m.k.stream, m.k.topic, partition, offset, in.generation)
+	if isMissingGroup(err) { // the member recreates it, so the program sees a rebalance
+		return fmt.Errorf("consumer group %v was deleted, and partition %d is not assigned again yet: %w", m.id, partition,
+			wire.ErrConsumerGroupPartitionNotOwned)
+	}
+	return err
 }
 
 func (m *membership) join(ctx context.Context) error {

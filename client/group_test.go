@@ -319,7 +319,8 @@ func TestGroupTopicDeleted(t *testing.T) {
 	wg.Wait()
 }
 
-// A member recreates its deleted group, so a commit that meets the deletion is no error. Any other client is told what is missing.
+// A member recreates its deleted group, so a commit that meets the deletion fails at most as in a rebalance. Any other client is told what
+// is missing.
 func TestCommitToDeletedGroup(t *testing.T) {
 	t.Parallel()
 	c := connect(t, whippettest.Start(t).Addr(), 1)
@@ -328,17 +329,25 @@ func TestCommitToDeletedGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	member := c.Consumer(streamName, topicName, "g", client.InGroup(), client.CommitManually())
+	var first client.Received
 	for m, err := range member.Messages(ctx) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		first = m
+		break
+	}
+	for range 20 { // the commit races with the recreation
+		until(t, "it is a member", func() bool {
+			d, err := c.ConsumerGroup(ctx, streamName, topicName, "g")
+			return err == nil && len(d.Members) == 1
+		})
 		if err := c.DeleteConsumerGroup(ctx, streamName, topicName, "g"); err != nil {
 			t.Fatal(err)
 		}
-		if err := member.Commit(ctx, m); err != nil {
-			t.Errorf("the member's commit: %v", err)
+		if err := member.Commit(ctx, first); err != nil && !errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned) {
+			t.Fatalf("the member's commit: %v", err)
 		}
-		break
 	}
 	err := c.StoreConsumerOffset(ctx, wire.GroupConsumer(wire.Name("typo")), streamName, topicName, 0, 0)
 	if !errors.Is(err, wire.ErrConsumerGroupNameNotFound) || !errors.Is(err, client.ErrNotFound) {
