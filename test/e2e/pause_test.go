@@ -98,12 +98,14 @@ func current(ctx context.Context, r *harness.Raw, p harness.Partition, confirmed
 		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: p.Stream, Topic: p.Topic, Partition: wire.SomePartition(p.ID),
 		Strategy: wire.FromLast(), Count: 1,
 	}}
+	var refusal wire.ErrorCode
 	for range 20 {
 		var reply wire.PolledMessages
 		err := r.Call(ctx, poll, &reply)
-		var code wire.ErrorCode
 		switch {
-		case errors.As(err, &code): // refused: that is right
+		case errors.As(err, &refusal): // refused: that is right
+		case errors.Is(err, harness.ErrEvicted) && refusal == wire.ErrTransientNotAccepted:
+			return nil // a node that has not caught up after a pause sends its clients away
 		case err != nil:
 			return fmt.Errorf("poll on the old primary: %w", err)
 		case reply.CurrentOffset+1 < confirmed:
